@@ -29,6 +29,7 @@
             recovery_groups: "{{ __keyops_all_groups }}"
             find: "{{ keyops_find | default(omit) }}"
             dest: "{{ keyops_status_file | default(omit) }}"
+            accepted: "{{ keyops_audit_accepted | default([]) }}"
           register: __keyops_status
 
         - name: Show the status
@@ -47,6 +48,13 @@
                      else __keyops_status.unprotected_volumes ~ ' volume(s) have no working disk key.')
                     ~ ' The status above says why, and what to do next.' }}
           when: __keyops_status.not_recoverable > 0 or __keyops_status.unprotected_volumes > 0 or __keyops_status.status.stale is not none
+
+        - name: Fail for a finding that is not accepted
+          ansible.builtin.fail:
+            msg: >-
+              {{ __keyops_status.findings | length }} finding(s) need attention, such as {{ __keyops_status.findings[0].text }}.
+              The status above says what to do next.
+          when: __keyops_status.findings | length > 0
       always:
         - name: Save the job's result
           keyops.lifecycle._finish_run:

@@ -33,6 +33,41 @@ options:
       - File on the controller to which RV(status) is written as JSON, with one item in C(keys) for each key, or for
         each key that matches O(find). Only an earlier status file is replaced.
     type: path
+  accepted:
+    description:
+      - Findings that are temporarily accepted, as for M(keyops.lifecycle.fleet_audit). RV(findings) omits them.
+    type: list
+    elements: dict
+    default: []
+    version_added: 2.0.0
+    suboptions:
+      id:
+        description: ID or slug of the finding type, such as V(KL031) or V(key-lost).
+        type: str
+        required: true
+      host:
+        description: Only on this host.
+        type: str
+      place:
+        description:
+          - Only at this location. C(*) matches any text.
+          - A pattern that has a wildcard in its top-level directory, such as C(/*) or C(/s*), also requires a host, a
+            key ID or a fingerprint.
+        type: str
+      key_id:
+        description: Only for this key.
+        type: str
+      fingerprint:
+        description: Only this finding, from RV(findings).
+        type: str
+      reason:
+        description: Why it is accepted.
+        type: str
+        required: true
+      expires:
+        description: Last day of the acceptance, C(YYYY-MM-DD), within a year. After that the finding counts again.
+        type: str
+        required: true
 extends_documentation_fragment:
   - keyops.lifecycle.recovery_groups.present
   - keyops.lifecycle.vault
@@ -66,6 +101,15 @@ unprotected_volumes:
   returned: success
   type: int
   version_added: 1.1.0
+findings:
+  description:
+    - The findings of the audit that the vault alone shows, and that are not accepted, such as a lost key or an
+      unfinished incident. Each has C(id), C(host), C(place), C(key_id), C(fingerprint) and C(text).
+    - With O(find), it is empty.
+  returned: success
+  type: list
+  elements: dict
+  version_added: 2.0.0
 status:
   description: The summary of the whole vault, in the format C(keyops-status/1) of C(docs/reference/status.md).
   returned: success
@@ -92,6 +136,7 @@ from ..module_utils._module import fail_as_controller_only
 ARGUMENT_SPEC = {
     **option_specs.VAULT,
     **option_specs.CURRENT_GROUPS,
+    **option_specs.ACCEPTED,
     "find": {"type": "str"},
     "dest": {"type": "path"},
 }

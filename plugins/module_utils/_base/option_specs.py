@@ -596,3 +596,21 @@ DECLARED_KEYS: ArgumentSpec = {
 def list_vault_options(spec: ArgumentSpec) -> list[str]:
     """Return the names of the options in ``spec`` that connect to the central key archive. Hosts never get them."""
     return [name for name, option in spec.items() if option.get("options") == VAULT["vault"]["options"]]
+
+
+ACCEPTED: ArgumentSpec = {
+    "accepted": {
+        "type": "list",
+        "elements": "dict",
+        "default": [],
+        "options": {
+            "id": {"type": "str", "required": True},
+            "host": {"type": "str"},
+            "place": {"type": "str"},
+            "key_id": {"type": "str", "no_log": False},
+            "fingerprint": {"type": "str"},
+            "reason": {"type": "str", "required": True},
+            "expires": {"type": "str", "required": True},
+        },
+    },
+}

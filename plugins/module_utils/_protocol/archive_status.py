@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
+from .common import AcceptedItem
+
 
 class Options(TypedDict):
     """The options of archive_status."""
@@ -14,6 +16,18 @@ class Options(TypedDict):
     recovery_groups: list[dict[str, Any]]
     find: str | None
     dest: str | None
+    accepted: list[AcceptedItem]
+
+
+class FindingRow(TypedDict):
+    """A finding of the audit that the vault alone shows, and for which the status fails."""
+
+    id: str
+    host: str
+    place: str
+    key_id: str
+    fingerprint: str
+    text: str
 
 
 class KeyCounts(TypedDict):

@@ -130,3 +130,15 @@ class PatternOption(TypedDict, total=False):
     """The option with which an item's ``key`` is a directory of key files (_pki/keys/key_patterns.py)."""
 
     match: str | None
+
+
+class AcceptedItem(TypedDict):
+    """An item of ``accepted``."""
+
+    id: str
+    host: str | None
+    place: str | None
+    key_id: str | None
+    fingerprint: str | None
+    reason: str
+    expires: str

@@ -8,19 +8,7 @@ from __future__ import annotations
 from typing import Any, TypedDict
 
 from .archive_status import DeliveredRow, Status
-from .common import LogHead, PolicyOptions, RemedyRow
-
-
-class AcceptedItem(TypedDict):
-    """An item of ``accepted``."""
-
-    id: str
-    host: str | None
-    place: str | None
-    key_id: str | None
-    fingerprint: str | None
-    reason: str
-    expires: str
+from .common import AcceptedItem, LogHead, PolicyOptions, RemedyRow
 
 
 class Options(PolicyOptions):

@@ -14,7 +14,7 @@ import re
 from typing import TypedDict
 
 from ...module_utils._base.errors import OptionError
-from ...module_utils._protocol.fleet_audit import AcceptedItem
+from ...module_utils._protocol.common import AcceptedItem
 
 _MAX_DURATION = datetime.timedelta(days=366)
 #: The wildcard characters in a location pattern.

@@ -15,7 +15,7 @@ from typing import cast
 
 from ...module_utils._base.errors import OptionError
 from ...module_utils._base.messages import Accepted
-from ...module_utils._protocol.fleet_audit import AcceptedItem
+from ...module_utils._protocol.common import AcceptedItem
 from . import acceptance_terms
 from .acceptance_terms import Scope
 from .catalogue import entries

@@ -12,6 +12,7 @@ from collections.abc import Mapping, Sequence
 
 from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import ObjectNotFound, OptionError, StateError
+from ...module_utils._base.formats import times
 from ...module_utils._base.fs import safe_files
 from ...module_utils._base.fs.draft_files import NewFile
 from ...module_utils._base.messages import Message
@@ -22,6 +23,14 @@ from .._custody.archive import short_ids
 from .._custody.recoverability.assessment import Recoverability
 from .._custody.recoverability.collector import pause_garbage_collector
 from .._custody.recoverability.survey import Survey, read_survey
+from .._oversight.audit import (
+    accepted_findings,
+    agent_findings,
+    delivery_findings,
+    incident_findings,
+    overwrite_findings,
+    status_findings,
+)
 from .._oversight.status import (
     activity,
     certificate_states,
@@ -58,6 +67,8 @@ def _report(task: ControllerTask[protocol.Options]) -> TaskResult:
     find = task.params["find"]
     dest = task.params["dest"]
     hosts = frozenset([*task.hosts, "localhost"])
+    today = times.now().date()
+    acceptances = accepted_findings.read_acceptances(task.params["accepted"], today)
     survey = read_survey(task.vault, task.params["recovery_groups"], hosts)
     if survey.keys and not task.params["recovery_groups"]:
         raise OptionError("recovery_groups: today's agents are unknown; set keyops_recovery_groups in the inventory")
@@ -81,13 +92,24 @@ def _report(task: ControllerTask[protocol.Options]) -> TaskResult:
         delivered=delivered,
         items=items,
     )
+    alarms = status_data.read_alarms(task.vault, survey, events) if status["alarms"] else {}
+    findings = []
+    if not matches:  # a search answers only for its keys
+        findings = [
+            *(incident_findings.build_finding(step, task.hosts, task.inventory) for step in open_steps),
+            *status_findings.find_alarms(alarms, survey),
+            *status_findings.find_missing_keys(status["differences"], certificates.rows, survey, items),
+            *overwrite_findings.find_recorded(task.vault, survey, events, hosts, items, task.inventory),
+            *status_findings.find_unusable_certificates(certificates.rows, items),
+            *status_findings.find_exposed_volumes(volumes),
+            *delivery_findings.find_expired(delivered),
+            *agent_findings.find_never_proven_groups(survey, times.now()),
+        ]
+        findings = status_findings.select_unaccepted(findings, acceptances, today)
     is_unchecked = not status["stale"] and not known_heads.has_evidence(task.vault)
     task.log.remember_head(event_log.read_head(task.vault))
     _store_index(task, index)
 
-    alarms = {}
-    if matches or dest:
-        alarms = status_data.read_alarms(task.vault, survey, events)
     rows = _describe_matches(matches, survey, hosts, histories, alarms)
 
     if dest:
@@ -110,14 +132,16 @@ def _report(task: ControllerTask[protocol.Options]) -> TaskResult:
     lines = screen.format_keys(rows) if rows else screen.format_summary(status)
     if is_unchecked:
         lines += screen.format_missing_evidence()
+    lines += status_findings.format_lines(findings)
     return {
         "changed": bool(dest),
         "not_recoverable": sum(assessed.needs_attention for assessed in reported_keys),
         "unprotected_volumes": sum(volume["state"] in volume_states.FAILING for volume in volumes),
+        "findings": [status_findings.describe(finding) for finding in findings],
         "status": status,
         "results": rows,
         "lines": lines,
-        "remedies": remedies.list_steps(offered),
+        "remedies": remedies.list_steps([*offered, *status_findings.list_remedies(findings)]),
     }
 
 

@@ -90,8 +90,10 @@ class Recording:
     def read_certificate_state(self, host: str) -> str:
         """Return the state that the status reports for a host's only certificate."""
         path = self.directory / "status.json"
-        self.play("status", keyops_status_file=str(path))
+        path.unlink(missing_ok=True)
+        outcome = self.try_play("status", keyops_status_file=str(path))
         (row,) = [row for row in json.loads(path.read_text())["installed"] if row["host"] == host]
+        assert outcome.succeeded == (row["state"] not in ("expired", "banned", "revoked")), outcome.message
         return row["state"]
 
     def attach_token(self, hosts: Iterable[str] = ("mail1",)) -> TokenHost:

@@ -52,7 +52,7 @@ def test_the_path_and_issuer_of_a_certificate_are_known(load: Load) -> None:
 def test_the_status_reports_an_expired_certificate_from_the_journal(load: Load) -> None:
     old = load("rejected-certificate")
     old.advance_clock(days=21)
-    assert "www.key: expired" in old.play("status").screen
+    assert "www.key: expired" in old.play("status", succeeds=False).screen
 
 
 def test_summarized_locations_are_complete(load: Load) -> None:

@@ -73,8 +73,8 @@ def test_one_provision_completes_the_upgrade_and_replaces_nothing(load: Load, sc
     assert not old.play("provision").changed
     assert read_stored_data(old) == upgraded
 
-    assert ", 0 not recoverable" in old.play("status").screen
     expected = {EXPIRING_AGENTS, *FINDINGS.get(scenario, ())}
+    assert ", 0 not recoverable" in old.play("status", succeeds="KL049" not in expected).screen
     old.play("audit", succeeds="KL049" not in expected)
     audit = json.loads((old.directory / "keyops-audit/audit.json").read_text())
     assert {finding["id"] for finding in audit["findings"]} == expected

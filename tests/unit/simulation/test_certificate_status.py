@@ -37,9 +37,9 @@ def read_summary(simulation):
     return drill.read_status_file(simulation.world)["certificates"]
 
 
-def show(simulation):
+def show(simulation, succeeds=True):
     outcome = simulation.run(Run("status"))
-    assert outcome.succeeded, outcome.message
+    assert outcome.succeeded == succeeds, outcome.message
     return outcome.screen
 
 
@@ -57,7 +57,7 @@ def test_a_fleet_with_only_signing_keys_misses_its_rotations(simulation, is_ca_o
     for days, state in ((59, "valid"), (2, "due"), (15, "overdue"), (15, "expired")):
         world.clock.advance(days=days)
         assert read_states(simulation) == {"api": state}
-    screen = show(simulation)
+    screen = show(simulation, succeeds=False)
     assert "api.key: expired" in screen and "CRL EXPIRED" in screen and "keyops.lifecycle.rotate" in screen
 
     host.is_reachable = True

@@ -108,8 +108,9 @@ def test_an_absent_issuer_fails_people_only_when_a_crl_is_due(fleet, clock):
 
 @pytest.mark.parametrize("is_noted", [True, False])
 @pytest.mark.parametrize("playbook", ["people", "deliver"])
-def test_an_expired_crl_is_reported_and_rotate_renews_it(fleet, clock, playbook, is_noted):
+def test_an_expired_crl_is_reported_and_rotate_renews_it(fleet, simulation, clock, playbook, is_noted):
     deliver(fleet, playbook, is_noted)
+    simulation.world.prove_once(Path(fleet.variables["keyops_vault"]["path"]))
     clock.advance(days=40)
     fleet.run("rotate", limit="ca1")
 

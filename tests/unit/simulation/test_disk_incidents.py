@@ -228,7 +228,7 @@ def test_a_key_without_a_note_is_no_protection(disk_site, monkeypatch):
     with monkeypatch.context() as patch:
         patch.setattr(slot_notes, "update", refuse)
         disk_site.run("provision", succeeds=False)
-    assert "1 protected, 1 untested" in disk_site.run("status").screen
+    assert "1 protected, 1 untested" in disk_site.run("status", succeeds=False).screen
     disk_site.run("provision")
     assert disk_site.read_states() == ["protected", "protected"]
 

@@ -66,7 +66,7 @@ def test_the_advice_survives_a_missed_key_and_ends_with_the_expiry(fleet: Mutual
     assert ADVICE in fleet.run("provision").screen
 
     clock.advance(days=400)
-    assert ADVICE not in fleet.run("status").screen
+    assert ADVICE not in fleet.run("status", fails_with="KL041").screen
 
 
 def test_a_rotation_causes_no_advice(fleet: MutualTlsFleet, clock: Clock) -> None:

@@ -65,13 +65,17 @@ def test_overwritten_key_is_reported_until_it_is_recovered(simulation):
     assert audit(simulation) == [("KL064", former_id)]
     assert CAUSE in fail(simulation, "archive")
     assert CAUSE in fail(simulation, "apply")
+    status = simulation.run(Run("status"))
+    assert not status.succeeded and "KL064" in status.message and "lifecycle.request" in status.screen
     assert audit(simulation) == [("KL064", former_id)]
+    assert not simulation.last.outcome.succeeded
 
     remedy = next(remedy for remedy in simulation.last.outcome.remedies if remedy["action"] == "recover")
     registry.HANDLERS["recover"](simulation, remedy, Run("audit"))
     assert simulation.last.outcome.succeeded, simulation.last.outcome.message
     assert Path(item["key"]).read_bytes() == new_content
     assert audit(simulation) == []
+    succeed(simulation, "status")
     succeed(simulation, "archive")
     assert audit(simulation) == []
 
@@ -87,6 +91,7 @@ def test_giving_up_the_former_key_keeps_the_new_one_expected(simulation):
     succeed(simulation, "provision")
     del item["lost"]
     succeed(simulation, "apply")
+    succeed(simulation, "status")
     assert audit(simulation) == []
     Path(item["key"]).unlink()
     assert audit(simulation) == [("KL031", new_id)]

@@ -49,9 +49,11 @@ class Site:
         outcome = self.play(playbook, **variables)
         assert not outcome.succeeded and text in outcome.message, outcome.message
 
-    def show_status(self):
+    def show_status(self, succeeds=True):
         """Return the screen without its line breaks, which depend on the length of the paths."""
-        return " ".join(self.run("status").screen.replace('", "', " ").split())
+        outcome = self.play("status")
+        assert outcome.succeeded == succeeds, outcome.message
+        return " ".join(outcome.screen.replace('", "', " ").split())
 
     def list_letters(self, step="approve"):
         return [(agent, path) for agent, path in self.office.list_waiting_letters() if f"-{step}-" in path.name]
@@ -113,13 +115,13 @@ def test_a_key_without_a_certificate_is_present_unless_it_is_lost(site):
     assert "other.key: the key was present on" in site.show_status()
     site.key.unlink()
     site.run("request")
-    screen = site.show_status()
+    screen = site.show_status(succeeds=False)
     assert "other.key: its recovery was requested on" in screen and "was present" not in screen
     assert "lifecycle.recover -e keyops_host=host1" in screen and screen.count("lifecycle.agents") == 1
     assert "lifecycle.provision" not in screen
 
     site.world.clock.advance(days=2)
-    screen = site.show_status()
+    screen = site.show_status(succeeds=False)
     assert "Request the lost keys again" in screen and "was present" not in screen
 
     for _agent, expired_letter in site.list_letters():
@@ -135,7 +137,7 @@ def test_a_key_without_a_certificate_is_present_unless_it_is_lost(site):
 
     site.key.unlink()
     site.fail("provision", "lost")
-    assert "other.key: the key or its certificate was not seen" in site.show_status()
+    assert "other.key: the key or its certificate was not seen" in site.show_status(succeeds=False)
 
 
 @pytest.mark.system

@@ -79,13 +79,13 @@ class Fleet(CountedFleet):
         (self.directory / "successors").mkdir()
         self.shared["keyops_recovery_groups"] = create_scene(self.directory / "successors", agents=2).groups()
 
-    def audit(self) -> dict:
-        self.run("audit", keyops_audit_dir=f"{self.directory}/audit")
+    def audit(self, succeeds: bool = True) -> dict:
+        self.run("audit", succeeds, keyops_audit_dir=f"{self.directory}/audit")
         return json.loads((self.directory / "audit/audit.json").read_text())
 
-    def list_findings(self) -> list[tuple[str, str, str]]:
+    def list_findings(self, succeeds: bool = True) -> list[tuple[str, str, str]]:
         """Return the ID, severity and location of the findings about undeclared keys, which all ask for an item."""
-        rows = [row for row in self.audit()["findings"] if row["slug"].startswith("undeclared-")]
+        rows = [row for row in self.audit(succeeds)["findings"] if row["slug"].startswith("undeclared-")]
         assert all("to keyops_keys" in row["remedy"] for row in rows)
         return [(row["id"], row["severity"], row["place"]) for row in rows]
 
@@ -136,7 +136,7 @@ def test_a_lost_key_is_reported_until_it_is_given_up(fleet: Fleet) -> None:
     Path(item["key"]).unlink()
     assert_warns(fleet, item, "it is lost")
     assert "it is lost" in fleet.run("archive", check_mode=True).screen
-    assert fleet.list_findings() == [("KL061", "medium", item["key"])]
+    assert fleet.list_findings(succeeds=False) == [("KL061", "high", item["key"])]
 
     fleet.items.append(item)
     assert "lifecycle.request" in fleet.run("archive", succeeds=False).message
@@ -159,7 +159,7 @@ def test_a_host_without_items_is_checked_but_need_not_answer(fleet: Fleet) -> No
     Path(item["key"]).unlink()
     assert "it is lost" in fleet.run("rotate").screen
     assert "it is lost" in fleet.run("archive").screen
-    assert fleet.list_findings() == [("KL061", "medium", item["key"])]
+    assert fleet.list_findings(succeeds=False) == [("KL061", "high", item["key"])]
 
     fleet.unreachable.add("host0")
     screen = fleet.run("rotate").screen
@@ -261,10 +261,10 @@ def test_a_crl_that_a_declared_key_keeps_current_is_not_reported(fleet: Fleet) -
 def test_an_expired_certificate_is_a_finding_and_counts_in_the_totals(fleet: Fleet) -> None:
     item = fleet.undeclare(fleet.add_tls(days=5, passphrase="a long secret"))
     fleet.clock.advance(days=6)
-    assert fleet.list_findings() == [("KL062", "medium", item["key"])]
-    summary = fleet.audit()["summary"]
+    assert fleet.list_findings(succeeds=False) == [("KL062", "high", item["key"])]
+    summary = fleet.audit(succeeds=False)["summary"]
     assert summary["expired_certificates"] == 1
-    playbooks, text = fleet.read_advice()
+    playbooks, text = fleet.read_advice(succeeds=False)
     assert playbooks == set() and "to keyops_keys" in text
     assert "Add it to keyops_keys" in fleet.run("rotate").screen
 
@@ -280,7 +280,7 @@ def test_status_advises_no_provisioning_for_a_missing_key_without_an_item(fleet:
     fleet.run("provision")
     Path(item["key"]).unlink()
     fleet.run("rotate", succeeds=False)
-    assert "lifecycle.provision" in fleet.run("status").screen
+    assert "lifecycle.provision" in fleet.run("status", succeeds=False).screen
 
     fleet.items.remove(item)
     screen = fleet.run("status").screen
@@ -314,7 +314,7 @@ def test_the_play_is_named_for_its_expired_key(fleet: Fleet) -> None:
     fleet.clock.advance(days=6)
 
     assert_names_play(read_remedy(fleet, "KL062"))
-    assert_names_play(fleet.run("status").screen)
+    assert_names_play(fleet.run("status", succeeds=False).screen)
     assert_names_play(fleet.run("rotate").screen)
 
 
@@ -345,7 +345,7 @@ def test_the_play_is_named_for_its_banned_key(fleet: Fleet) -> None:
     fleet.run("compromise", False, keyops_compromised_keys=key_id, keyops_reason="stolen")
 
     assert_names_play(read_remedy(fleet, "KL043"))
-    assert_names_play(fleet.run("status").screen)
+    assert_names_play(fleet.run("status", succeeds=False).screen)
 
 
 @pytest.mark.parametrize("remedy", ["declare", "run its play"])

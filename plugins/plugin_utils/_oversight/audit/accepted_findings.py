@@ -16,7 +16,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from ....module_utils._base.errors import OptionError
-from ....module_utils._protocol.fleet_audit import AcceptedItem
+from ....module_utils._protocol.common import AcceptedItem
 from ..._messages import acceptance_terms
 from ..._messages.catalogue import entries
 from . import finding_kinds

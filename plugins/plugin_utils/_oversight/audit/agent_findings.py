@@ -10,6 +10,7 @@ certificates in archive records are checked only if the inventory has no recover
 
 from __future__ import annotations
 
+import datetime
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
@@ -20,10 +21,13 @@ from ....module_utils._pki.keys import pem
 from ....module_utils._pki.keys.identity import key_id_of_certificate
 from ..._custody.membership.roster import Agent, read_not_after
 from ..._custody.recoverability.assessment import UNPROVEN, Route
+from ..._custody.recoverability.survey import Survey
 from ..._state.ledger import agent_standing
 from . import finding_kinds, finding_steps
 from .fleet_facts import AuditTime, Finding, ObservedVault
 
+#: The time that a new group has for its first proofs.
+_FIRST_PROOF_PERIOD = datetime.timedelta(days=30)
 #: The purpose of each certificate of an agent, by the member that contains it.
 _PURPOSE_BY_MEMBER = {
     "encryption_certificate": "encryption",
@@ -84,6 +88,9 @@ def find_agent_problems(
         if not agent.can_approve:
             yield _build_unavailable_agent_finding(agent)
 
+    never_proven = list(find_never_proven_groups(vault.survey, audit_time.now))
+    yield from never_proven
+    reported = {(finding.location, finding.subject) for finding in never_proven}
     for routes in _collect_routes_by_group(vault):
         route = routes[0]
         valid_count = sum(agent.expires > audit_time.now for agent in route.holders)
@@ -91,7 +98,38 @@ def find_agent_problems(
             yield _build_no_quorum_finding(routes, valid_count)
         elif UNPROVEN in route.risks and any(agent.proof for agent in agents):
             # Missing proofs are reported only once some agent has delivered one.
-            yield _build_missing_proofs_finding(route)
+            finding = _build_missing_proofs_finding(route)
+            if (finding.location, finding.subject) not in reported:
+                yield finding
+
+
+def find_never_proven_groups(survey: Survey, now: datetime.datetime) -> Iterator[Finding]:
+    """Yield a finding for each group on which keys have depended for 30 days, and whose quorum has never proven.
+
+    A key depends on its best group, unless a quorum of any of its groups has passed a proof at some time.
+    """
+    limit = times.format_time(now - _FIRST_PROOF_PERIOD)
+    routes_by_group: dict[tuple[str, str], Route] = {}
+    for assessed in survey.keys.values():
+        if not assessed.is_recoverable or any(map(_has_ever_proven, assessed.routes)):
+            continue
+        best = assessed.routes[0]
+        if any(route.revision.created <= limit for route in assessed.routes if route.margin >= 0):
+            routes_by_group.setdefault((best.group.name, _join_agent_ids(best)), best)
+
+    for (name, agent_ids), route in routes_by_group.items():
+        names = ", ".join(agent.name for agent in route.holders if not agent.proof)
+        detail = (
+            f"keys have depended on it for more than {_FIRST_PROOF_PERIOD.days} days, and no quorum has ever proven "
+            f"that it can decrypt; proofs are due from {names}"
+        )
+        kind = finding_kinds.AGENTS_UNPROVEN
+        yield Finding(kind, location=f"recovery group {name}", detail=detail, subject=agent_ids, severity="high")
+
+
+def _has_ever_proven(route: Route) -> bool:
+    """Return whether a quorum has passed a proof, however long ago. An agent who has failed one is not a holder."""
+    return sum(bool(agent.proof) for agent in route.holders) >= route.group.threshold
 
 
 def _collect_routes_by_group(vault: ObservedVault) -> list[list[Route]]:

@@ -21,6 +21,8 @@ from .fleet_facts import Finding, ObservedVault
 from .renewal_plans import RenewalSettings
 
 _WAITING_PERIOD = datetime.timedelta(weeks=2)
+#: By a certificate's state, the severity that replaces the usual one.
+_SEVERITIES = {"due": "low", "expired": "high"}
 
 
 def add(
@@ -32,6 +34,11 @@ def add(
 
     findings = [*_find_expiring(delivered), *_find_waiting(delivered.people.by_id.values(), hosts)]
     return replace(observed, delivered=delivered, findings=(*observed.findings, *findings))
+
+
+def find_expired(delivered: Deliveries) -> list[Finding]:
+    """Return the findings about certificates that have expired without a successor."""
+    return [finding for finding in _find_expiring(delivered) if finding.severity == _SEVERITIES["expired"]]
 
 
 def _find_expiring(delivered: Deliveries) -> Iterator[Finding]:
@@ -48,7 +55,7 @@ def _find_expiring(delivered: Deliveries) -> Iterator[Finding]:
             key_id=row["key_id"],
             detail=f"the {kind} certificate of {row['owner']} {verb} on {row['expires']}",
             subject=row["expires"],
-            severity="low" if row["state"] == "due" else "",
+            severity=_SEVERITIES.get(row["state"], ""),
             remedy=f"{delivery_steps.REMEDIES[row['playbook']]}.",
         )
 

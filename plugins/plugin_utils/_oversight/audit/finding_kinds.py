@@ -592,7 +592,7 @@ FIPS_MODE_BYPASSED = Kind(
 INCIDENT_UNFINISHED = Kind(
     id="KL058",
     slug="incident-unfinished",
-    severity="medium",
+    severity="high",
     title="Compromise, retirement or departure that is not finished",
     remedy=(
         "Repeat the playbook compromise or retire_host until it passes. Record a revocation at another CA with "
@@ -616,17 +616,18 @@ DELIVERY_NOT_TAKEN = Kind(
 UNDECLARED_KEY_LOST = Kind(
     id="KL061",
     slug="undeclared-key-lost",
-    severity="medium",
+    severity="high",
     title="Archived key that is lost, and is not in keyops_keys",
     remedy=(
         "Add it to keyops_keys, and run the playbook archive, which prints how to recover it. To give it up, "
-        "provision an item for it with state: absent."
+        "provision an item for it with state: absent. While that must wait, accept this finding."
     ),
+    offers_acceptance=True,
 )
 UNDECLARED_CERTIFICATE_EXPIRED = Kind(
     id="KL062",
     slug="undeclared-certificate-expired",
-    severity="medium",
+    severity="high",
     title="Expired certificate of a key that is not in keyops_keys",
     remedy="Add the key to keyops_keys and run the playbook rotate, or accept this finding.",
     offers_acceptance=True,
@@ -642,7 +643,7 @@ UNDECLARED_CRL_DUE = Kind(
 KEY_OVERWRITTEN = Kind(
     id="KL064",
     slug="key-overwritten",
-    severity="low",
+    severity="high",
     title="Archived key that another key has overwritten",
     remedy="Recover it with the playbook request. If its data is not needed, give it up with lost: replace.",
 )

@@ -27,11 +27,12 @@ def add(
     """Return the facts about the vault with the open steps and their findings. ``hosts`` are the inventory's."""
     steps = incident_steps.find(vault, observed.survey, hosts, read_shared_keys)
 
-    findings = [_build_finding(step, hosts, inventory) for step in steps]
+    findings = [build_finding(step, hosts, inventory) for step in steps]
     return replace(observed, open_steps=tuple(steps), findings=(*observed.findings, *findings))
 
 
-def _build_finding(step: Obligation, hosts: Collection[str], inventory: Sequence[str]) -> Finding:
+def build_finding(step: Obligation, hosts: Collection[str], inventory: Sequence[str]) -> Finding:
+    """Return the finding for an open step. ``hosts`` are the inventory's."""
     remedy, command = incident_steps.advise([step], hosts, inventory)
     digest = step.certificate.digest if step.certificate else ""
     return Finding(

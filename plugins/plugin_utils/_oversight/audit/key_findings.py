@@ -34,6 +34,9 @@ from .renewal_plans import Planner
 
 _OPEN_TO_OTHERS = 0o077
 _MODE = re.compile("0?[0-7]{3}")
+_SET_VAULT = finding_steps.build_single_step(
+    "Set keyops_vault for the audit. If the key needs no archive, set archive: false in its item.", "correct"
+)
 _ARCHIVE_DESTROYED = finding_steps.build_remedy(
     "Its agents have decided to destroy its archive, so it cannot be archived again. Replace and remove the key. While "
     "it is still needed, accept this finding.",
@@ -105,7 +108,7 @@ class KeyContext:
     """The context in which all keys of one audit are evaluated.
 
     Attributes:
-        vault: None if there is no vault, in which case archiving is not checked.
+        vault: None if there is no vault, in which case no archive can be confirmed.
         planner: Supplies the remedies that depend on what a rotation would do.
         signing_key_ids: The IDs of the archived keys with evidence that they sign.
         agent_key_ids: The IDs of the recovery agents' own keys.
@@ -373,7 +376,12 @@ def _list_certificate_violations(
 def _evaluate_archive(key: ObservedKey, usage: Usage, context: KeyContext) -> Iterator[Finding]:
     """Yield an audit finding if an encryption key should be archived but is not."""
     archived = is_archived(key.key_id, context.vault)
-    if archived is None or archived or usage.name not in NONSIGNING:
+    if archived or usage.name not in NONSIGNING:
+        return
+    if archived is None:
+        if context.vault is None and key.declared and not key.declared.declines_archive:
+            detail = f"its usage is {usage.name}, and its archive cannot be checked, because keyops_vault is not set"
+            yield replace(_build_finding(key, finding_kinds.NOT_ARCHIVED, detail), remedy=_SET_VAULT)
         return
     if key.key_id in context.agent_key_ids and not key.declared:
         return  # The recovery of an agent's key would also reveal that agent's share of every other key.

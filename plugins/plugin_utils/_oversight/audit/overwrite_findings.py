@@ -13,12 +13,17 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._pki.statements.event_statement import Event
 from ..._custody.archive import overwritten_keys
+from ..._custody.recoverability.assessment import Recoverability
+from ..._custody.recoverability.survey import Survey
 from ..._items.declarations import Declaration
-from ..._state.ledger import overwrites, standing
+from ..._state.ledger import holdings, overwrites, replaced_keys, standing
+from ..._state.ledger.differences import Archives
 from ..._state.vault.contract import Vault
 from ..host_survey.survey import HostSurvey
 from ..status import key_sightings
+from ..status.undeclared_items import InventoryItems
 from . import finding_kinds
 from .fleet_facts import Finding, ObservedVault
 
@@ -29,8 +34,57 @@ def add(vault: Vault, observed: ObservedVault, hosts: Sequence[HostSurvey], inve
     if not wanted_ids:
         return observed
     found = {host.name: _list_declared_keys(host) for host in hosts if observed.expected_keys.get(host.name)}
-    findings = list(_find(vault, observed, found, wanted_ids, inventory))
+    findings = list(_find(vault, observed.records, observed.events, found, wanted_ids, inventory))
     return replace(observed, findings=(*observed.findings, *findings))
+
+
+def find_recorded(
+    vault: Vault,
+    survey: Survey,
+    events: Sequence[Event],
+    hosts: Collection[str],
+    items: InventoryItems,
+    inventory: Sequence[str],
+) -> list[Finding]:
+    """Return the findings that are known without contacting a host, once a run has archived the new key."""
+    candidates = _list_followed_keys(survey, hosts)
+    if not candidates:
+        return []
+    expected = holdings.find_archived_keys(vault, hosts)
+    present_ids = {key_id for keys in expected.values() for key_id in keys.values()}
+    absent = [(host, key_id) for host, key_id in candidates if key_id not in present_ids]
+
+    # Only a host with such a key and a declared one costs a reading of all its location notes.
+    declared = {}
+    for host in sorted({host for host, _key_id in absent}):
+        keys = expected.get(host, {})
+        declared[host] = {location: key_id for location, key_id in keys.items() if items.has_own_item(host, location)}
+    absent = [(host, key_id) for host, key_id in absent if declared[host]]
+    rotated = replaced_keys.read(vault, absent)
+    wanted_ids = {key_id for host, key_id in absent if not rotated.includes(host, key_id)}
+    if not wanted_ids:
+        return []
+    wanted_ids -= {*standing.find_banned(vault, wanted_ids), *standing.find_departed_keys(vault, wanted_ids)}
+    found = {host: declared[host] for host, key_id in sorted(absent) if key_id in wanted_ids}
+    return list(_find(vault, survey.archives, events, found, wanted_ids, inventory)) if found else []
+
+
+def _list_followed_keys(survey: Survey, hosts: Collection[str]) -> set[tuple[str, str]]:
+    """Return the host and ID of each key that is still wanted, and whose host has archived other keys too."""
+    by_host: dict[str, set[str]] = {}
+    for key_id, revisions in survey.archives.items():
+        for record in revisions:
+            by_host.setdefault(record.host, set()).add(key_id)
+
+    followed: set[tuple[str, str]] = set()
+    for host, key_ids in by_host.items():
+        if host in hosts and len(key_ids) > 1:
+            followed.update((host, key_id) for key_id in key_ids if _is_wanted(survey.keys[key_id]))
+    return followed
+
+
+def _is_wanted(assessed: Recoverability) -> bool:
+    return not (assessed.key.is_destroyed or assessed.is_written_off)
 
 
 def _list_wanted_ids(observed: ObservedVault, hosts: Sequence[HostSurvey]) -> set[str]:
@@ -38,10 +92,7 @@ def _list_wanted_ids(observed: ObservedVault, hosts: Sequence[HostSurvey]) -> se
     key_ids = set(observed.records) - observed.banned - observed.departed
     key_ids -= {key.key_id for host in hosts for key in host.keys}
     key_ids -= {difference.key_id for difference in observed.differences}
-    assessments = observed.survey.keys
-    return {
-        key_id for key_id in key_ids if not (assessments[key_id].key.is_destroyed or assessments[key_id].is_written_off)
-    }
+    return {key_id for key_id in key_ids if _is_wanted(observed.survey.keys[key_id])}
 
 
 def _list_declared_keys(host: HostSurvey) -> dict[str, str]:
@@ -57,18 +108,19 @@ def _must_keep_key(item: Declaration) -> bool:
     return bool(item) and item.is_present and item.options.get("lost") != "replace"
 
 
-def _find_returned(vault: Vault, observed: ObservedVault, host: str) -> set[str]:
+def _find_returned(vault: Vault, events: Sequence[Event], host: str) -> set[str]:
     """Return the keys that a host has recovered under the name of an old key, as the remedy advises.
 
     The search does not identify such a file if it is encrypted, or outside the audited directories.
     """
-    recovered = key_sightings.find_recovered(vault, {host}, observed.events).get(host, {})
+    recovered = key_sightings.find_recovered(vault, {host}, events).get(host, {})
     return {key_id for location, key_id in recovered.items() if KeyLocation.parse(location).is_named_after(key_id)}
 
 
 def _find(
     vault: Vault,
-    observed: ObservedVault,
+    archives: Archives,
+    events: Sequence[Event],
     found: Mapping[str, Mapping[str, str]],
     wanted_ids: Collection[str],
     inventory: Sequence[str],
@@ -77,9 +129,9 @@ def _find(
         wanted = [key for key in overwritten if key.former_id in wanted_ids]
         if not wanted or standing.read_host(vault, host).is_out_of_service:
             continue
-        returned_ids = _find_returned(vault, observed, host)
+        returned_ids = _find_returned(vault, events, host)
         missing = [key for key in wanted if key.former_id not in returned_ids]
-        for key in overwrites.exclude_recoveries(missing, host, observed.events):
+        for key in overwrites.exclude_recoveries(missing, host, events):
             detail = overwritten_keys.describe(key)
-            remedy = overwritten_keys.offer_recovery(key, observed.records[key.former_id], host, inventory)
+            remedy = overwritten_keys.offer_recovery(key, archives[key.former_id], host, inventory)
             yield Finding(finding_kinds.KEY_OVERWRITTEN, host, key.location, key.former_id, detail, remedy=remedy)

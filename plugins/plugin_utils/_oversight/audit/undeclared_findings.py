@@ -4,7 +4,7 @@
 
 """Find the problems of keys that the vault's notes place on an audited host, and that no item declares.
 
-Deleting an item is a valid way to stop managing its key, so none of these findings is above ``medium``. A key that
+A lost key or an expired certificate does the same harm without an item, so it has the same effect. A key that
 today's agents cannot recover is found like any other (archive_findings.py).
 """
 

@@ -320,8 +320,9 @@ def read_status(registered: StatusResult, has_failed: bool) -> JobResult:
     counts.update(Counter(row["state"] for row in screen.list_held_requests(registered["status"])))
     if not has_failed:
         return JobResult("status", "done", counts)
-    failures = list(_list_status_failures(registered["status"])) or [("", Failure.read(registered))]
-    return JobResult("status", "failed", counts, failures)
+    failures = list(_list_status_failures(registered["status"]))
+    failures += [(row["host"], Failure(row["text"], row["id"], row["place"])) for row in registered.get("findings", ())]
+    return JobResult("status", "failed", counts, failures or [("", Failure.read(registered))])
 
 
 def _list_status_failures(status: Status) -> Iterator[tuple[str, Failure]]:

@@ -128,6 +128,7 @@ class AuditResult(FailureValues, total=False):
 class StatusResult(FailureValues, total=False):
     status: archive_status.Status
     unprotected_volumes: int
+    findings: list[archive_status.FindingRow]
 
 
 #: These variables of a host. In a class, Python would mangle their names.

@@ -47,6 +47,11 @@ class InventoryItems:
         declared = self._list_locations(host)
         return declared is None or undeclared_keys.is_declared(location, declared)
 
+    def has_own_item(self, host: str, location: str) -> bool:
+        """Return whether an item is known to name this location. A pattern that matches it does not count."""
+        locations = [coverage for coverage in self._list_locations(host) or () if isinstance(coverage, str)]
+        return undeclared_keys.is_declared(location, locations)
+
     def is_unchecked(self, host: str, location: str) -> bool:
         """Return whether the item of this location is a TLS key that has services and no ``verify``."""
         return undeclared_keys.is_declared(location, self._list_unchecked(host))

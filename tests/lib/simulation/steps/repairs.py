@@ -6,8 +6,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 from simulation.checks.transition import Broken
 from simulation.choices import Choices, NotApplicable
 from simulation.player.runs import Outcome, Run
@@ -47,18 +45,14 @@ def repair(simulation: Simulation, _choices: Choices) -> None:
                 outcome = simulation.run(run)
             if not outcome.succeeded:
                 failures.append(f"{run}: {outcome.message}")
+                if run.playbook == "status" and not simulation.unfinished:
+                    simulation.counts["7: the status leads back to an incident"] += _count_incidents(outcome)
                 follow(simulation, run, outcome)
-            elif run.playbook == "status" and not simulation.unfinished:
-                failures += _finish_incidents(simulation, run, outcome)
         if not failures:
             simulation.counts["7: the remedies lead to success"] += 1
             return
     raise Broken("7: dead end", f"after {_MAX_ROUNDS} rounds of remedies: {' | '.join(failures)}")
 
 
-def _finish_incidents(simulation: Simulation, status: Run, outcome: Outcome) -> list[str]:
-    """Continue the incidents that a successful status calls unfinished, and return a line for each."""
-    remedies = [remedy for remedy in outcome.remedies if remedy.get("playbook") in ("compromise", "retire_host")]
-    follow(simulation, status, replace(outcome, remedies=remedies))
-    simulation.counts["7: the status leads back to an incident"] += len(remedies)
-    return [f"{status}: {remedy}" for remedy in remedies]
+def _count_incidents(outcome: Outcome) -> int:
+    return sum(remedy.get("playbook") in ("compromise", "retire_host") for remedy in outcome.remedies)

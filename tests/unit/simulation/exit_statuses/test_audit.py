@@ -22,6 +22,7 @@ from simulation.exit_table import (
 def build(world):
     world.add_host("api", "backup")
     exit_table.run(world, "provision")
+    world.prove_once()
 
 
 def expose_key(fleet):

@@ -4,7 +4,9 @@
 
 """What is left when the playbook status runs, and the exit status."""
 
+import datetime
 import shutil
+from pathlib import Path
 
 import pytest
 from luks import archived_disks
@@ -45,6 +47,29 @@ def report_break_in(fleet):
     assert "Rebuild host1" in outcome.message
 
 
+def prove(fleet):
+    for agent in fleet.world.office.list_current():
+        agent.files.prove(fleet.world.vault_path)
+
+
+def renew(fleet):
+    fleet.succeed("rotate")
+
+
+def lose_key(fleet):
+    Path(fleet.site.hosts["host1"]["keyops_keys"][0]["key"]).unlink()
+    assert not fleet.play("provision").succeeded
+
+
+def accept_loss(days):
+    def add_acceptance(fleet):
+        expires = fleet.clock.now().date() + datetime.timedelta(days=days)
+        acceptance = {"id": "KL031", "host": "host1", "reason": "a test", "expires": expires.isoformat()}
+        fleet.variables["keyops_audit_accepted"] = [acceptance]
+
+    return add_acceptance
+
+
 def restore_older_vault(fleet):
     backup = shutil.copy(fleet.world.vault_path, fleet.world.desk / "backup.db")
     fleet.succeed("retire_host", keyops_host="host1", keyops_reason="replaced", keyops_host_is_gone=True)
@@ -70,8 +95,15 @@ def migrate_vault(fleet):
 ROWS = {
     "nothing": ([], PASSES),
     "nothing, with a volume": ([add_volume(slot_notes.VALID)], PASSES),
-    "an expired certificate": ([wait(days=91)], PASSES),
-    "an unfinished incident": ([report_break_in], PASSES),
+    "an expired certificate": ([prove, wait(days=91)], "KL041"),
+    "an expired certificate that is renewed": ([prove, wait(days=91), renew], PASSES),
+    "a quorum without a proof after 29 days": ([wait(days=29)], PASSES),
+    "a quorum without a proof after 31 days": ([wait(days=31)], "KL033"),
+    "a quorum with a late proof": ([wait(days=31), prove], PASSES),
+    "an unfinished incident": ([report_break_in], "KL058"),
+    "a lost key": ([lose_key], "KL031"),
+    "a lost key that is accepted": ([lose_key, accept_loss(days=10)], PASSES),
+    "a lost key that was accepted": ([lose_key, accept_loss(days=-1)], "KL031"),
     "a key that is not recoverable": ([replace_agents], "1 archived key(s) cannot be recovered"),
     "unknown agents": ([remove_agents], "keyops_recovery_groups"),
     "a volume without a working key": ([add_volume(slot_notes.STALE)], "1 volume(s) have no working disk key"),

@@ -95,13 +95,14 @@ def list_people_steps(site):
 
 @pytest.mark.parametrize(
     ("days", "state", "severities"),
-    [(0, "valid", []), (14, "due", ["low"]), (18, "overdue", ["medium"]), (21, "expired", ["medium"])],
+    [(0, "valid", []), (14, "due", ["low"]), (18, "overdue", ["medium"]), (21, "expired", ["high"])],
 )
 def test_an_exported_certificate_is_followed_until_it_has_expired(site, monkeypatch, days, state, severities):
     deliver(site, "first")
     advance_clock(monkeypatch, days * DAY)
     assert read_counts(site) == {state: 1}
     assert ("Deliver new keys to owner" in " ".join(site.firm.read_status()["lines"])) == bool(severities)
+    assert ("KL059" in [row["id"] for row in site.firm.read_status()["findings"]]) == (state == "expired")
     outcome = audit(site)
     assert list_findings(outcome, "KL059") == [("key of owner", severity) for severity in severities]
     assert f'keyops_audit_delivered_certificates{{state="{state}"}} 1\n' in render_metrics(outcome)

@@ -276,7 +276,7 @@ def test_the_status_shows_a_departure_until_the_ca_has_revoked_everything(statio
     station.run("provision")
     station.world.authority.is_down = True
     station.leave(succeeds=False)
-    assert f"certificates of {ALICE}, who has left" in station.run("status").screen
+    assert f"certificates of {ALICE}, who has left" in station.run("status", succeeds=False).screen
 
     station.world.authority.is_down = False
     station.leave()

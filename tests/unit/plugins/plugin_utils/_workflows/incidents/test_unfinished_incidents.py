@@ -48,7 +48,9 @@ def list_unfinished(site: Site) -> list[str]:
     options = {"gathered": {}, "weak_keys": "off", "recovery_groups": site.firm.groups()}
     audit = site.firm.controller.run("fleet_audit", **options)["audit"]
     findings = [row for row in audit["findings"] if row["id"] == "KL058"]
-    assert [row["severity"] for row in findings] == ["medium"] * len(rows)
+    assert [row["severity"] for row in findings] == ["high"] * len(rows)
+    in_status = [row["fingerprint"] for row in site.firm.read_status()["findings"] if row["id"] == "KL058"]
+    assert sorted(in_status) == sorted(row["fingerprint"] for row in findings)
     return [f"{row['text']} {row['command']}" for row in rows]
 
 
