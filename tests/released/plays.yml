@@ -29,6 +29,9 @@ differences:
   - test: tests/integration/plays/test_apply_recovery.py::test_an_overwritten_key_returns_with_its_certificate
     fails_with: archived-key-overwritten
     corrects: A run passed although the key of the existing data was on no host.
+  - test: tests/integration/archive/test_application_keys.py::test_the_log_and_the_hook_name_what_was_not_archived
+    fails_with: enc-*.pem
+    corrects: A job did not tell its hook of a key behind a link, which was not archived.
   - test: molecule/data_recovery
     fails_with: data-left-encrypted
     corrects: A case was sealed and passed, although some of its data was still encrypted.

@@ -138,7 +138,7 @@ def test_the_log_and_the_hook_name_what_was_not_archived(site: Site) -> None:
     assert site.controller.run("archive") != 0
     assert site.list_archived() == ["enc-01.pem"]
     assert "enc-link.pem" in site.controller.log("archive")
-    refused = [f"host1 {KEYS}/enc-{name}.pem" for name in ("ed25519", "half", "signing")]
+    refused = [f"host1 {KEYS}/enc-{name}.pem" for name in ("*", "ed25519", "half", "signing")]  # the first: the link
     assert site.read_failed_keys().splitlines() == refused
 
     missing = {"key": f"{KEYS}/missing.key", "usage": "key_transport"}

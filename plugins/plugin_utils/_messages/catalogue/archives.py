@@ -198,8 +198,8 @@ ENTRIES = (
     ),
     Entry(
         "import-has-refused-keys",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "An import has refused keys that may decrypt data",
-        "keep the old archive for them",
+        "Correct the cause that the report gives, or move their files and rows out, and keep the old archive for them",
     ),
 )

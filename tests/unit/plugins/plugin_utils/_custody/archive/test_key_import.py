@@ -56,7 +56,8 @@ class Office:
             "list": str(self.archive.write_list()),
             "report": str(self.report),
         }
-        with messages.collect(self.accepted):
+        with messages.collect(self.accepted) as collector:
+            self.reported = collector.reported
             return self.host.run("key_import", recovery_groups=self.scene.groups(), **{**paths, **options})
 
     def column(self, *names: str) -> list:
@@ -314,7 +315,7 @@ def test_mistakes_stop_the_run_before_anything_is_archived(office: Office) -> No
         office.run()
     (directory / "cut.cer").unlink()
     office.add("forgotten/b.pfx")
-    office.archive.rows.pop()
+    (office.archive.directory / office.archive.rows.pop()[0]).unlink()
     with pytest.raises(errors.OptionError):
         office.run()
     assert office.owners() == {} and not office.report.exists()
@@ -354,3 +355,14 @@ def test_a_vouched_certificate_is_no_evidence_for_or_against_an_imported_key(
     assert "list the file in keyops_keys" in rows["alone.p12"]
     assert "the key has issued" in rows["issuer.p12"]
     assert "has no readable key usage" in rows["issued.p12"]
+
+
+def test_a_refused_key_is_a_problem_until_it_is_taken_out(office: Office) -> None:
+    office.add("good.pfx")
+    office.archive.add("bare.pfx", generate_key(), b"")
+    assert office.run()["counts"]["archived"] == 1
+    assert "import-has-refused-keys" in [message.id for message in office.reported]
+
+    (office.archive.directory / office.archive.rows.pop()[0]).unlink()
+    assert office.run()["counts"]["refused"] == 0
+    assert "import-has-refused-keys" not in [message.id for message in office.reported]
