@@ -145,4 +145,4 @@ def test_the_log_and_the_hook_name_what_was_not_archived(site: Site) -> None:
     inventory = json.loads((site.fleet.folder / "inventory.json").read_text())
     site.fleet.write_inventory(inventory["all"]["vars"], {"host1": {"keyops_keys": [missing]}})
     assert site.controller.run("archive") != 0
-    assert site.read_failed_keys().splitlines() == [f"host1 {KEYS}/missing.key"]
+    assert site.read_failed_keys().splitlines() == [*refused, f"host1 {KEYS}/missing.key"]
