@@ -78,7 +78,10 @@ class LookupModule(LookupBase):
         """Return the connection variables that are set, or raise OptionError. No message has a variable's value."""
         scope = VariableScope(get_templar(self), variables)
         settings = {}
+        facts = variables.get("ansible_facts") or {}
         for name in filter(_CONNECTION_VARIABLE.fullmatch, variables):
+            if name.removeprefix("ansible_") in facts:  # such as ansible_user_id, whose use Ansible deprecates
+                continue
             value = scope.read(name)
             if value is None:
                 continue
