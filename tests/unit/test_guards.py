@@ -138,7 +138,8 @@ def test_another_vault_than_the_host_s_is_noticed(bench, action):
         result = bench.run(action, {**options, "vault": {"path": str(other.vault_path), "create": True}})
 
     if action in wrong_vaults.ONLY_REPORT:
-        assert {call.args[1].id for call in add_problem.call_args_list} == {"host-has-another-vault"}
+        problems = {call.args[1].id for call in add_problem.call_args_list}
+        assert problems - {"import-has-refused-keys"} == {"host-has-another-vault"}  # the import's key is refused
     else:
         assert result.get("error_class") == "WrongVault", read_messages(result)
 

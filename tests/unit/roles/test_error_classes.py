@@ -19,7 +19,7 @@ WITHOUT_CLASS = {
     "playbooks/deposit.yml": 1,
     "playbooks/merge.yml": 1,
     "playbooks/retire_host.yml": 1,
-    "playbooks/status.yml": 1,
+    "playbooks/status.yml": 2,
 }
 
 

@@ -315,7 +315,7 @@ def test_mistakes_stop_the_run_before_anything_is_archived(office: Office) -> No
         office.run()
     (directory / "cut.cer").unlink()
     office.add("forgotten/b.pfx")
-    (office.archive.directory / office.archive.rows.pop()[0]).unlink()
+    office.archive.rows.pop()
     with pytest.raises(errors.OptionError):
         office.run()
     assert office.owners() == {} and not office.report.exists()

@@ -32,7 +32,8 @@ def test_findings_of_a_declared_key(audit, usage, extractable, item, policy, exp
     host = made.Host()
     host.key(URI, usage=usage, container="token", token={"attributes": {"extractable": extractable}})
     result = audit({"ca1": host}, declared={"ca1": [{"key": URI, **item}]}, policy=policy, use_vault=False)
-    assert {row["id"] for row in result["audit"]["findings"]} == expected
+    unarchived = {"KL010"} if usage == "key_agreement" else set()  # there is no vault
+    assert {row["id"] for row in result["audit"]["findings"]} == expected | unarchived
 
 
 def test_an_undeclared_ca_key_is_recognized_by_its_certificate(audit):

@@ -675,8 +675,6 @@ def test_a_level_is_listed_with_get_and_not_for_each_page(health):
         assert len(server.requests) <= 4
         assert {request.method for request in server.requests} == {"GET"}
         assert {request.query for request in server.requests} == {"list=true&limit=2147483647"}
-            ("GET", "list=true&limit=2147483647")
-        }
 
 
 def test_a_listing_that_repeats_its_page_is_not_believed():
