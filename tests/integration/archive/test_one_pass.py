@@ -133,7 +133,7 @@ def test_tasks_calls_and_lines_of_each_host(fleet):
         assert again.calls == dict.fromkeys(fleet.hosts, 1)
         for name in fleet.hosts:
             assert again.count(name, "ok") == 1
-            assert again.count(name, "skipping") <= 1
+            assert again.count(name, "skipping") <= 2  # the two tasks of the loop of errands
         checks = re.findall(r"in the inventory\].*\n(?:\[WARNING.*\n)*((?:\w.*\n)+)", again.text)
         assert checks == ["ok: [plain]\n"]
         assert 0 < len([line for line in again.text.splitlines() if re.search(r"\bissuer\b", line)]) <= 3

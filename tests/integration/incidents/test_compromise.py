@@ -227,6 +227,7 @@ def test_a_stolen_key_is_replaced_again_after_a_restore(fleet):
     web1 = fleet.hosts["web1"]
     item = web1.item("www")
     web1.provision(item)
+    item["verify"] = False  # no server uses it
     keys, stolen = {"web1": [item], "web2": [fleet.share(item)]}, read_id(item)
     backup = {path: path.read_bytes() for path in web1.host.folder.glob("www.*")}
     web1.rotate(item)

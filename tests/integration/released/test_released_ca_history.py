@@ -32,6 +32,8 @@ def test_an_earlier_certificate_stays_valid(load: Load, scenario: str) -> None:
 
 def test_an_earlier_certificate_can_be_revoked(load: Load, scenario: str) -> None:
     old = load(scenario)
+    for item in old.facts["hosts"]["web1"]["keyops_keys"]:
+        item["verify"] = False  # no server uses it
     old.play("compromise", keyops_compromised_certificate=str(old.directory / "first.pem"), keyops_reason="stolen")
     assert "certificate revoked" in verify_as_member(old, "first.pem")
     assert "OK" in verify_as_member(old, "web1/www.pem")

@@ -74,7 +74,9 @@ def test_one_provision_completes_the_upgrade_and_replaces_nothing(load: Load, sc
     assert read_stored_data(old) == upgraded
 
     expected = {EXPIRING_AGENTS, *FINDINGS.get(scenario, ())}
-    assert ", 0 not recoverable" in old.play("status", succeeds="KL049" not in expected).screen
+    status = old.try_play("status")
+    assert ", 0 not recoverable" in status.screen
+    assert status.succeeded or "KL049" in expected  # only the audit reads a revocation that the vault has no note of
     old.play("audit", succeeds="KL049" not in expected)
     audit = json.loads((old.directory / "keyops-audit/audit.json").read_text())
     assert {finding["id"] for finding in audit["findings"]} == expected
