@@ -278,7 +278,7 @@ def test_a_host_is_retired_after_its_keystore_is_moved_away(app, pair, declared_
 
 
 @pytest.mark.system
-def test_a_missing_keystore_that_is_its_own_certificate_is_lost_only_while_it_is_listed(app, pair):
+def test_a_missing_keystore_that_is_its_own_certificate_is_lost_with_or_without_its_item(app, pair):
     path = write_keystore(app, "app.p12", pair)
     del app.item["match"]
     app.item.update(key=str(path), certificate=str(path))
@@ -288,8 +288,8 @@ def test_a_missing_keystore_that_is_its_own_certificate_is_lost_only_while_it_is
     assert "KL031" in app.run("audit", succeeds=False).message
 
     app.item = {"key": str(app.write("other.pem")), "usage": "key_agreement", "accept_declared_usage": True}
-    for playbook in ("archive", "status", "audit"):
-        app.run(playbook)
+    app.run("archive")
+    assert "KL061" in app.run("audit", succeeds=False).message
 
 
 def test_a_keystore_that_cannot_be_rebuilt_is_refused_only_with_its_format(app, pair):
