@@ -1,6 +1,6 @@
 ---
 bugfixes:
-  - vault servers - a listing that an OpenBao policy limits with ``pagination_limit`` is read to its end. Before, keys and bans after the first page were missed.
+  - vault servers - a listing that an OpenBao policy limits with ``pagination_limit`` is read to its end. Keys and bans after the first page were missed.
   - status, audit - a sealed key or share that was overwritten on a vault server counts as missing, and ``archive`` seals its key again.
 breaking_changes:
   - >-

@@ -31,6 +31,11 @@ _KINDS_BY_CERTIFICATE_STATE = {
     "banned": kinds.KEY_BANNED,
     "revoked": kinds.CERTIFICATE_REVOKED,
 }
+_FINISH_RECOVERY = offer(
+    "Complete its request. If too few of its agents remain, request the key under another owner that it has, or give "
+    "it up with 'lost: replace'",
+    "investigate",
+)
 _KINDS_BY_VOLUME_STATE = {volume_states.BANNED: kinds.KEY_BANNED, volume_states.UNTESTED: kinds.VOLUME_UNPROTECTED}
 
 
@@ -54,7 +59,8 @@ def find_missing_keys(
     for key in installed:
         if key["requested"]:
             kind = kinds.KEY_LOST if items.declares(key["host"], key["key"]) else kinds.UNDECLARED_KEY_LOST
-            yield Finding(kind, key["host"], key["key"], detail="the key is lost, and its recovery is not finished")
+            detail = "the key is lost, and its recovery is not finished"
+            yield Finding(kind, key["host"], key["key"], detail=detail, remedy=_FINISH_RECOVERY)
 
 
 def find_unusable_certificates(installed: Iterable[InstalledRow], items: InventoryItems) -> Iterator[Finding]:
@@ -118,16 +124,21 @@ def format_lines(findings: Sequence[Finding]) -> list[str]:
     for first, *others in by_kind.values():
         more = f", and {len(others)} more of this kind" if others else ""
         lines.append(f"  {describe(first)['text']} (fingerprint {first.fingerprint}){more}")
-        if first.kind is kinds.KEY_OVERWRITTEN:  # the next steps have the remedies of all other kinds
+        if _shows_remedy(first):
             lines.append(escape_controls(f"    {(Remedy() + first.remedy).text}"))
     entry = "{id: ID, host: HOST, place: PATH, reason: WHY, expires: YYYY-MM-DD}"
     return [*lines, f"{remedies.ACCEPTANCE_LABEL} {entry}, or name its fingerprint instead of host and place"]
 
 
+def _shows_remedy(finding: Finding) -> bool:
+    """Return whether the status's next steps may lack a finding's remedy, as for a request without a quorum."""
+    return finding.kind is kinds.KEY_OVERWRITTEN or finding.remedy == _FINISH_RECOVERY
+
+
 def list_remedies(findings: Iterable[Finding]) -> Iterator[Remedy]:
     """Yield the remedies in ``format_lines`` that a program may follow."""
     for finding in findings:
-        if finding.kind is kinds.KEY_OVERWRITTEN:
+        if _shows_remedy(finding):
             yield Remedy() + finding.remedy
         if finding.kind.offers_acceptance:
             label = remedies.ACCEPTANCE_LABEL

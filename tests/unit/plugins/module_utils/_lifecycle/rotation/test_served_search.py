@@ -20,7 +20,7 @@ NAMES = ["example.com", "www.example.com"]
 
 def create_certificate() -> bytes:
     key = ec.generate_private_key(ec.SECP256R1())
-    subject = x509.Name.from_rfc4514_string("CN=www")
+    subject = x509.Name([x509.NameAttribute(x509.OID_COMMON_NAME, "www")])
     now = datetime.datetime.now(datetime.timezone.utc)
     builder = x509.CertificateBuilder(subject, subject, key.public_key(), 1, now, now + datetime.timedelta(days=1))
     builder = builder.add_extension(x509.SubjectAlternativeName([x509.DNSName(name) for name in NAMES]), False)
