@@ -118,9 +118,9 @@ def _check_inspection(job: Switching, reply: _InspectionReply) -> list[CheckedRo
 def _judge_successor(job: Switching, row: CheckedRow) -> CheckedRow:
     """Compare a successor's certificate with the one in use. The vault is asked only if that would stop the switch."""
     host = job.host
-    judged = replacement_rows.compare(row, False, host.read_trusted_roots, host.vault)
-    if not (judged["verdict"].is_less_usable or rotation_rows.has_clock_conflict(row)):
-        return judged
+    compared = replacement_rows.compare(row, False, host.read_trusted_roots, host.vault)
+    if not (compared["verdict"].is_less_usable or rotation_rows.has_clock_conflict(row)):
+        return compared
     banned = {*job.stolen, *standing.find_banned(host.vault, [str(row["key_id"])])}
     is_unusable = row["key_id"] in banned or row["key"] in job.revoked
     if row["leaf"] and not is_unusable:
