@@ -57,9 +57,9 @@ class Problem:
         return _format([self])
 
 
-def add(host: str, message: messages.Message, is_acceptable: bool) -> None:
-    """Let the run fail at its end for this message."""
-    problem = Problem(
+def describe(host: str, message: messages.Message, is_acceptable: bool) -> Problem:
+    """Return a message as the run displays it at its end."""
+    return Problem(
         host=host,
         id=message.id,
         place=message.place,
@@ -67,8 +67,12 @@ def add(host: str, message: messages.Message, is_acceptable: bool) -> None:
         acceptance=messages.explain_acceptance(message, host) if is_acceptable else "",
         remedies=remedies.list_steps([message.remedy]),
     )
+
+
+def add(host: str, message: messages.Message, is_acceptable: bool) -> None:
+    """Let the run fail at its end for this message."""
     run_logins.get_memory().report_problem()
-    run_notes.add(_TOPIC, json.dumps(asdict(problem)))
+    run_notes.add(_TOPIC, json.dumps(asdict(describe(host, message, is_acceptable))))
 
 
 def read() -> list[Problem]:

@@ -7,25 +7,42 @@
 from pathlib import Path
 
 import pytest
+from plays import problem_ends
 from plays.counted_fleet import CountedFleet
 from simulation.player.runs import Run
 
 
-@pytest.mark.parametrize(
-    ("mode", "policy", "problem_id"),
-    [(0o644, {}, "world-readable-key"), (0o660, {"keyops_policy": "default"}, "key-mode-violates-policy")],
-)
-def test_an_exposed_key_fails_the_run_until_its_item_has_a_mode(tmp_path, monkeypatch, mode, policy, problem_id):
+@pytest.fixture(name="fleet")
+def _fleet(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "controller"))
-    fleet = CountedFleet(tmp_path / "fleet", 1)
+    return CountedFleet(tmp_path / "fleet", 1)
+
+
+def expose_key(fleet, mode, **variables):
+    """Return the item of a managed key that has this mode, and the function that runs ``apply``."""
     item = fleet.add_key("host0", "www", "authentication")
-    run = Run("apply", policy)
-    assert fleet.measure(run).outcome.succeeded
+
+    def apply(added):
+        return fleet.measure(Run("apply", {**variables, **added})).outcome
+
+    assert apply({}).succeeded
     Path(item["key"]).chmod(mode)
+    return item, apply
 
-    problems = fleet.measure(run).outcome.problems
 
-    assert [(problem.id, problem.place) for problem in problems] == [(problem_id, item["key"])]
-    item["mode"] = "0600"
-    assert fleet.measure(run).outcome.succeeded
+def test_a_key_that_all_can_read_fails_the_run_until_its_item_has_a_mode(fleet):
+    item, apply = expose_key(fleet, 0o644)
+    assert [problem.place for problem in apply({}).problems] == [item["key"]]
+
+    problem_ends.check("world-readable-key", apply, "mode", lambda _problem: item.update(mode="0600"))
+
+    assert Path(item["key"]).stat().st_mode & 0o777 == 0o600
+
+
+def test_a_mode_against_the_policy_fails_the_run_until_the_item_has_a_mode(fleet):
+    item, apply = expose_key(fleet, 0o660, keyops_policy="default")
+    assert [problem.place for problem in apply({}).problems] == [item["key"]]
+
+    problem_ends.check("key-mode-violates-policy", apply, "mode", lambda _problem: item.update(mode="0600"))
+
     assert Path(item["key"]).stat().st_mode & 0o777 == 0o600
