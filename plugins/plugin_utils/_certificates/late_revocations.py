@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Note the revocations that a killed run left in a CA's records, once another run has published them.
+"""Note the revocations that a killed run left in a CA's records, or that it has imported, once a run publishes them.
 
 Without a note, a CA that loses its records would sign a CRL that lacks them. The word of the CA's host is not enough:
 a certificate is noted only if the key that has issued it has also signed a CRL that lists it.
@@ -69,11 +69,11 @@ def _find_listed(vault: Vault, report: LateRevocations) -> list[Certificate]:
 
 
 def _add_notes(vault: Vault, certificates: list[Certificate]) -> None:
-    """Note the revocations, and report them, because the killed run has not logged them."""
+    """Note the revocations, and report them, because no run has logged them."""
     if not certificates:
         return
     key_notes.add_certificates(vault, [KnownCertificate(known.key_id, "", known.der) for known in certificates])
     key_notes.add_revocations(vault, {known.digest: "issuer" for known in certificates})
     names = escape_controls(join_first([known.summary for known in certificates], _MAX_NAMED))
-    cause = f"A CA's new CRL lists what an earlier run has revoked, but not published: {names}"
+    cause = f"A CA's new CRL lists certificates whose revocation the vault did not know: {names}"
     messages.report(Message("late-revocations", cause))

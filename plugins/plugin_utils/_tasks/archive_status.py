@@ -25,9 +25,9 @@ from .._custody.recoverability.collector import pause_garbage_collector
 from .._custody.recoverability.survey import Survey, read_survey
 from .._oversight.audit import (
     accepted_findings,
-    agent_findings,
     delivery_findings,
     incident_findings,
+    missing_records,
     overwrite_findings,
     status_findings,
 )
@@ -69,11 +69,11 @@ def _report(task: ControllerTask[protocol.Options]) -> TaskResult:
     hosts = frozenset([*task.hosts, "localhost"])
     today = times.now().date()
     acceptances = accepted_findings.read_acceptances(task.params["accepted"], today)
+    events, index = activity.read_events_and_index(task.vault)  # before the records, which it is compared with
     survey = read_survey(task.vault, task.params["recovery_groups"], hosts)
     if survey.keys and not task.params["recovery_groups"]:
         raise OptionError("recovery_groups: today's agents are unknown; set keyops_recovery_groups in the inventory")
     matches = _find_keys(task, survey, find) if find else []
-    events, index = activity.read_events_and_index(task.vault)
     histories = key_lookup.read_histories(task.vault, [match.key.key_id for match in matches])
     delivered = deliveries.read(task.vault, survey.archives, events)
     items = InventoryItems(task.list_key_locations, task.list_unchecked_keys)
@@ -103,7 +103,8 @@ def _report(task: ControllerTask[protocol.Options]) -> TaskResult:
             *status_findings.find_unusable_certificates(certificates.rows, items),
             *status_findings.find_exposed_volumes(volumes),
             *delivery_findings.find_expired(delivered),
-            *agent_findings.find_never_proven_groups(survey, times.now()),
+            *status_findings.find_unreliable_groups(survey, task.params["recovery_groups"], times.now()),
+            *missing_records.find(task.vault, survey, index.key_ids),
         ]
         findings = status_findings.select_unaccepted(findings, acceptances, today)
     is_unchecked = not status["stale"] and not known_heads.has_evidence(task.vault)

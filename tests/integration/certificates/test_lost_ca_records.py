@@ -304,12 +304,26 @@ def kill_compromise_before_its_crl(site):
 @pytest.mark.parametrize("publish", [Site.refresh, lambda site: site.provision("www")], ids=["refresh", "issuance"])
 def test_the_run_that_publishes_a_killed_runs_revocation_notes_it(site, publish):
     kill_compromise_before_its_crl(site)
-    assert "an earlier run has revoked" in str(publish(site))
+    assert "whose revocation the vault did not know" in str(publish(site))
     assert site.is_revoked("stolen")
 
     shutil.rmtree(site.records)
     with pytest.raises(HostFailed, match=WITHHELD):
         site.refresh()
+
+
+def test_an_imported_revocation_is_noted_for_the_status(site, tmp_path):
+    kill_compromise_before_its_crl(site)
+    records_copy = shutil.copytree(site.records, tmp_path / "other-records")
+    published = story.run_flow("revoked_certificates", **{**site.settings, "records": str(records_copy)})
+    shutil.copy(published.extra["crl"], site.ca.folder / "published.crl")
+    for path in [*site.records.glob("*/revoked/*"), *site.records.glob("*/crl.pem")]:
+        path.unlink()
+
+    assert "1 revocation(s) imported" in str(site.refresh())
+
+    with open_vault({"backend": "sqlite", "path": str(site.scene.vault_path)}) as vault:
+        assert certificate_standing.has_revocations(vault)
 
 
 def test_a_ca_cannot_have_the_certificate_of_another_noted(site, tmp_path):

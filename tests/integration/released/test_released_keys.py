@@ -10,8 +10,6 @@ tests call the readers directly.
 
 from __future__ import annotations
 
-import json
-
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.status import activity
@@ -21,7 +19,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.ent
     key_holders,
     managed_keys,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_index
 
 from .recordings import Load
 
@@ -62,22 +59,18 @@ def test_summarized_locations_are_complete(load: Load) -> None:
     assert sorted(expected.values()) == sorted(old.facts["key_ids"])
 
 
-def test_an_alarm_is_found_in_its_note_and_through_the_event_index(load: Load) -> None:
+def test_an_alarm_is_found_in_its_note_and_despite_an_old_event_index(load: Load) -> None:
     old = load("long-history")
     key_id = old.facts["key_ids"][0]
-    (index_file,) = old.directory.glob("controller-state/keyops-controller/event-index/*")
-    name = json.loads(index_file.read_text())["selection"]
-    released_selection = event_index.Selection(name, lambda _content: False, lambda _event: False)
+    assert list(old.directory.glob("controller-state/keyops-controller/event-index/*"))
     with old.open_vault() as vault:
         reasons = alarms.read(vault, [key_id])
-        events, index = event_index.read_selected(vault, released_selection)
-        todays_events, todays_index = activity.read_events_and_index(vault)
+        events, index = activity.read_events_and_index(vault)
     assert "SigningCertificateRefused" in reasons[key_id]
     assert list(alarms.find_in_events(events)) == [key_id]
-    assert index.unsaved == 0
-    # An index from before 1.4.0 omits the exports, so the status reads the whole log once.
-    assert list(alarms.find_in_events(todays_events)) == [key_id]
-    assert todays_index.unsaved == (0 if "export" in name else todays_index.head.number)
+    # A released index lacks the IDs of the archived keys, so the status reads the whole log once.
+    assert index.unsaved == index.head.number
+    assert index.key_ids >= set(old.facts["key_ids"])
 
 
 def test_an_ml_kem_key_is_recovered_and_an_ml_dsa_key_is_kept(load: Load) -> None:

@@ -183,6 +183,12 @@ def wait(days: int) -> Step:
     return lambda fleet: fleet.clock.advance(days=days)
 
 
+def prove(fleet: Fleet) -> None:
+    """Have all agents prove their keys."""
+    for agent in fleet.world.office.list_current():
+        agent.files.prove(fleet.world.vault_path)
+
+
 def remove_declarations(fleet: Fleet) -> None:
     """Remove ``keyops_keys`` from all hosts."""
     for variables in fleet.site.hosts.values():

@@ -130,10 +130,15 @@ class CrlUpdate:
         self.add(shared_revocations.find_missing(records, sources, self.revocations))
 
     def add(self, revocations: Iterable[Revocation]) -> int:
+        """Add revocations that the caller notes in the vault, and return how many of them change something."""
+        added = list(revocations)
+        self._added_serials.update(revocation.serial for revocation in added)
+        return self._merge(added)
+
+    def _merge(self, revocations: Iterable[Revocation]) -> int:
         """Merge revocations with the known ones, and return how many of them change something."""
         count = 0
         for revocation in revocations:
-            self._added_serials.add(revocation.serial)
             previous = self.revocations.get(revocation.serial)
             merged = previous.merge(revocation) if previous else revocation
             if merged != previous:
@@ -233,7 +238,7 @@ class CrlUpdate:
             key_id = identity.key_id_of_certificate(certificate.public_bytes(Encoding.DER))
             key_ids[f"{certificate.serial_number:x}"] = key_id
         for path, entries in earlier.revocations.items():
-            count = self.add(replace(entry, key_id=key_ids.get(entry.serial, "")) for entry in entries)
+            count = self._merge(replace(entry, key_id=key_ids.get(entry.serial, "")) for entry in entries)
             if count:
                 action = "would be imported" if check_mode else "imported"
                 cause = escape_controls(f"{count} revocation(s) {action} from the CA's CRL {path}")

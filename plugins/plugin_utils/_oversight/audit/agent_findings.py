@@ -12,11 +12,11 @@ from __future__ import annotations
 
 import datetime
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 from ....module_utils._base.errors import FormatError
 from ....module_utils._base.formats import times
-from ....module_utils._base.formats.record import Record
 from ....module_utils._pki.keys import pem
 from ....module_utils._pki.keys.identity import key_id_of_certificate
 from ..._custody.membership.roster import Agent, read_not_after
@@ -56,8 +56,8 @@ class _AgentCertificate(NamedTuple):
 def collect_agent_key_ids(vault: ObservedVault | None, recovery_groups: Sequence[Mapping[str, Any]]) -> frozenset[str]:
     """Return the key IDs of the recovery agents' certificates, from the archive records and from the inventory."""
     key_ids = set()
-    for record in list_latest_records(vault):
-        for group in record.groups:
+    for revisions in vault.records.values() if vault else ():
+        for group in revisions[-1].groups:
             for agent in group.agents:
                 key_ids.add(agent.agent_id)
                 key_ids.add(_read_key_id(agent.signing_certificate))
@@ -71,7 +71,7 @@ def collect_agent_key_ids(vault: ObservedVault | None, recovery_groups: Sequence
 
 
 def find_agent_problems(
-    vault: ObservedVault, recovery_groups: Sequence[Mapping[str, Any]], audit_time: AuditTime
+    survey: Survey, recovery_groups: Sequence[Mapping[str, Any]], audit_time: AuditTime
 ) -> Iterator[Finding]:
     """Yield findings for expiring agent certificates, unavailable agents, and recovery groups whose quorum is at risk.
 
@@ -80,18 +80,18 @@ def find_agent_problems(
     """
     certificates = list(_read_configured_certificates(recovery_groups))
     if not certificates:
-        certificates = _list_recorded_certificates(vault)
+        certificates = _list_recorded_certificates(survey)
     yield from _find_expiring_certificates(certificates, audit_time)
 
-    agents = vault.survey.roster.agents
+    agents = survey.roster.agents
     for agent in agents:
         if not agent.can_approve:
             yield _build_unavailable_agent_finding(agent)
 
-    never_proven = list(find_never_proven_groups(vault.survey, audit_time.now))
-    yield from never_proven
-    reported = {(finding.location, finding.subject) for finding in never_proven}
-    for routes in _collect_routes_by_group(vault):
+    unproven = list(_find_unproven_groups(survey, audit_time.now))
+    yield from unproven
+    reported = {(finding.location, finding.subject) for finding in unproven}
+    for routes in _collect_routes_by_group(survey):
         route = routes[0]
         valid_count = sum(agent.expires > audit_time.now for agent in route.holders)
         if valid_count < route.group.threshold:
@@ -103,36 +103,25 @@ def find_agent_problems(
                 yield finding
 
 
-def find_never_proven_groups(survey: Survey, now: datetime.datetime) -> Iterator[Finding]:
-    """Yield a finding for each group on which keys have depended for 30 days, and whose quorum has never proven.
+def _find_unproven_groups(survey: Survey, now: datetime.datetime) -> Iterator[Finding]:
+    """Yield a finding for each group on which keys have depended for 30 days, and whose quorum has no current proofs.
 
-    A key depends on its best group, unless a quorum of any of its groups has passed a proof at some time.
+    A key depends on its best group, unless a quorum of any of its groups has current proofs.
     """
     limit = times.format_time(now - _FIRST_PROOF_PERIOD)
     routes_by_group: dict[tuple[str, str], Route] = {}
     for assessed in survey.keys.values():
-        if not assessed.is_recoverable or any(map(_has_ever_proven, assessed.routes)):
+        if not assessed.is_recoverable or any(UNPROVEN not in route.risks for route in assessed.routes):
             continue
         best = assessed.routes[0]
         if any(route.revision.created <= limit for route in assessed.routes if route.margin >= 0):
             routes_by_group.setdefault((best.group.name, _join_agent_ids(best)), best)
 
-    for (name, agent_ids), route in routes_by_group.items():
-        names = ", ".join(agent.name for agent in route.holders if not agent.proof)
-        detail = (
-            f"keys have depended on it for more than {_FIRST_PROOF_PERIOD.days} days, and no quorum has ever proven "
-            f"that it can decrypt; proofs are due from {names}"
-        )
-        kind = finding_kinds.AGENTS_UNPROVEN
-        yield Finding(kind, location=f"recovery group {name}", detail=detail, subject=agent_ids, severity="high")
+    for route in routes_by_group.values():
+        yield replace(_build_missing_proofs_finding(route), severity="high")
 
 
-def _has_ever_proven(route: Route) -> bool:
-    """Return whether a quorum has passed a proof, however long ago. An agent who has failed one is not a holder."""
-    return sum(bool(agent.proof) for agent in route.holders) >= route.group.threshold
-
-
-def _collect_routes_by_group(vault: ObservedVault) -> list[list[Route]]:
+def _collect_routes_by_group(survey: Survey) -> list[list[Route]]:
     """Return one list per recovery group, with an entry (``Route``) for each archived key that it can recover.
 
     If a key's archive record has several revisions with the group, the entry is for the one that is best for recovery.
@@ -140,7 +129,7 @@ def _collect_routes_by_group(vault: ObservedVault) -> list[list[Route]]:
     out, because it gets a separate audit finding.
     """
     routes_by_group: dict[tuple[str, int, str], list[Route]] = {}
-    for assessment in vault.survey.keys.values():
+    for assessment in survey.keys.values():
         # The best route is listed first, so in reverse order it replaces the others of its group.
         best_routes: dict[str, Route] = {}
         for route in reversed(assessment.routes):
@@ -153,18 +142,11 @@ def _collect_routes_by_group(vault: ObservedVault) -> list[list[Route]]:
     return list(routes_by_group.values())
 
 
-def list_latest_records(vault: ObservedVault | None) -> list[Record]:
-    """Return the latest revision of each key's archive record."""
-    if not vault:
-        return []
-    return [revisions[-1] for revisions in vault.records.values()]
-
-
-def _list_recorded_certificates(vault: ObservedVault) -> list[_AgentCertificate]:
+def _list_recorded_certificates(survey: Survey) -> list[_AgentCertificate]:
     """Return the distinct agent certificates in the latest archive records, starting with the one that expires last."""
     certificates = []
-    for record in list_latest_records(vault):
-        for group in record.groups:
+    for revisions in filter(None, survey.archives.values()):
+        for group in revisions[-1].groups:
             for agent in group.agents:
                 for member, purpose in _PURPOSE_BY_MEMBER.items():
                     der = getattr(agent, member, b"")

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import datetime
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
@@ -16,11 +17,15 @@ from ....module_utils._base.formats.record import Record
 from ....module_utils._pki.disks.locations import is_disk
 from ..._custody.membership.roster import read_not_after
 from ..._custody.recoverability import explanations
-from ..._custody.recoverability.assessment import APPROVED_FOR_DESTRUCTION, CURRENT, NO_QUORUM, UNUSABLE
+from ..._custody.recoverability.assessment import ABSENT, APPROVED_FOR_DESTRUCTION, CURRENT, NO_QUORUM, UNUSABLE
+from ..._custody.recoverability.survey import Survey
 from ..._policy import policy_evaluation
 from ..._policy.policy_rules import Policy
 from . import finding_kinds
 from .fleet_facts import AuditTime, Finding, ObservedVault
+
+#: A quarterly deposit is in time, even if its receipt takes a month.
+_DEPOSIT_PERIOD = datetime.timedelta(days=120)
 
 
 def find_past_retention(
@@ -132,15 +137,17 @@ def _can_layer_protect(revision: Record) -> bool:
     return is_kem(revision.algorithm) or is_disk(revision.place)
 
 
-def find_outdated_deposits(vault: ObservedVault) -> Iterator[Finding]:
+def find_outdated_deposits(survey: Survey, now: datetime.datetime) -> Iterator[Finding]:
     """Yield an audit finding for each outdated escrow deposit (a copy of the archive that a third party keeps).
 
     Only the last confirmed copy for each recovery group is checked. It is outdated if it lacks revisions of archive
-    records, or if the group's current agents cannot use it.
+    records, or if the group's current agents cannot use it. A deposit that is merely behind is overdue once it has
+    lacked a key for ``_DEPOSIT_PERIOD``.
     """
-    for deposit in vault.survey.deposits:
+    limit = times.format_time(now - _DEPOSIT_PERIOD)
+    for deposit in survey.deposits:
         outdated = []
-        for assessment in vault.survey.keys.values():
+        for assessment in survey.keys.values():
             if assessment.deposits.get(deposit.group, CURRENT) != CURRENT:
                 outdated.append(assessment)
         if not outdated:
@@ -149,12 +156,14 @@ def find_outdated_deposits(vault: ObservedVault) -> Iterator[Finding]:
         states = Counter(assessment.deposits[deposit.group] for assessment in outdated)
         examples = ", ".join(explanations.format_key_name(assessment.key) for assessment in outdated[:5])
         explanation = explanations.explain_deposit(states)
+        absent = [assessment.key for assessment in outdated if assessment.deposits[deposit.group] == ABSENT]
+        is_overdue = deposit.created <= limit and any(key.revisions[0].created <= limit for key in absent)
         yield Finding(
             finding_kinds.ESCROW_BEHIND,
             location=f"recovery group {deposit.group}",
             detail=f"its last deposit is dated {deposit.created}: {explanation}, such as {examples}",
             subject=deposit.group,
-            severity="high" if states[UNUSABLE] else "",
+            severity="high" if states[UNUSABLE] or is_overdue else "",
         )
 
 

@@ -658,6 +658,18 @@ VOUCHED_CERTIFICATE = Kind(
     ),
     offers_acceptance=True,
 )
+RECORD_MISSING = Kind(
+    id="KL066",
+    slug="record-missing",
+    severity="critical",
+    title="Archived key whose record has been deleted",
+    remedy=(
+        "Run the playbook archive, which archives the key again if a host still has it. Otherwise run the playbook "
+        "merge with a backup of the vault. If the key is not needed, accept this finding."
+    ),
+    step=steps.define("Run the playbook archive", "run", playbook="archive"),
+    offers_acceptance=True,
+)
 
 #: All kinds above, in the order of their definition.
 KINDS = tuple(value for value in list(globals().values()) if isinstance(value, Kind))

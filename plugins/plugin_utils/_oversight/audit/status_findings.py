@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import datetime
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any
 
 from ....module_utils._base import remedies
 from ....module_utils._base.formats.names import escape_controls
@@ -21,11 +22,12 @@ from ..._custody.recoverability.survey import Survey
 from ..._state.ledger.differences import Cause
 from ..status import certificate_states, volume_states
 from ..status.undeclared_items import InventoryItems
-from . import accepted_findings
+from . import accepted_findings, agent_findings, archive_findings
 from . import finding_kinds as kinds
 from .accepted_findings import Acceptance
-from .fleet_facts import Finding
+from .fleet_facts import AuditTime, Finding
 
+_HARMFUL = ("high", "critical")
 _KINDS_BY_CERTIFICATE_STATE = {
     "expired": kinds.CERTIFICATE_EXPIRED,
     "banned": kinds.KEY_BANNED,
@@ -36,6 +38,7 @@ _FINISH_RECOVERY = offer(
     "it up with 'lost: replace'",
     "investigate",
 )
+_WITHOUT_NEXT_STEP = (kinds.KEY_OVERWRITTEN, kinds.RECORD_MISSING)
 _KINDS_BY_VOLUME_STATE = {volume_states.BANNED: kinds.KEY_BANNED, volume_states.UNTESTED: kinds.VOLUME_UNPROTECTED}
 
 
@@ -90,6 +93,17 @@ def find_exposed_volumes(volumes: Iterable[VolumeRow]) -> Iterator[Finding]:
             yield Finding(kind, row["host"], row["device"], row["key_id"] or "", row["detail"])
 
 
+def find_unreliable_groups(
+    survey: Survey, recovery_groups: Sequence[Mapping[str, Any]], now: datetime.datetime
+) -> list[Finding]:
+    """Return those findings about agents and escrow deposits for which the audit fails by default."""
+    findings = [
+        *agent_findings.find_agent_problems(survey, recovery_groups, AuditTime(now, datetime.timedelta(0))),
+        *archive_findings.find_outdated_deposits(survey, now),
+    ]
+    return [finding for finding in findings if (finding.severity or finding.kind.severity) in _HARMFUL]
+
+
 def select_unaccepted(
     findings: Sequence[Finding], acceptances: Sequence[Acceptance], today: datetime.date
 ) -> list[Finding]:
@@ -125,21 +139,25 @@ def format_lines(findings: Sequence[Finding]) -> list[str]:
         more = f", and {len(others)} more of this kind" if others else ""
         lines.append(f"  {describe(first)['text']} (fingerprint {first.fingerprint}){more}")
         if _shows_remedy(first):
-            lines.append(escape_controls(f"    {(Remedy() + first.remedy).text}"))
+            lines.append(escape_controls(f"    {_get_remedy(first).text}"))
     entry = "{id: ID, host: HOST, place: PATH, reason: WHY, expires: YYYY-MM-DD}"
     return [*lines, f"{remedies.ACCEPTANCE_LABEL} {entry}, or name its fingerprint instead of host and place"]
 
 
 def _shows_remedy(finding: Finding) -> bool:
     """Return whether the status's next steps may lack a finding's remedy, as for a request without a quorum."""
-    return finding.kind is kinds.KEY_OVERWRITTEN or finding.remedy == _FINISH_RECOVERY
+    return finding.kind in _WITHOUT_NEXT_STEP or finding.remedy == _FINISH_RECOVERY
+
+
+def _get_remedy(finding: Finding) -> Remedy:
+    return Remedy() + finding.remedy if finding.remedy else Remedy(finding.kind.remedy, finding.kind.list_steps()[:1])
 
 
 def list_remedies(findings: Iterable[Finding]) -> Iterator[Remedy]:
     """Yield the remedies in ``format_lines`` that a program may follow."""
     for finding in findings:
         if _shows_remedy(finding):
-            yield Remedy() + finding.remedy
+            yield _get_remedy(finding)
         if finding.kind.offers_acceptance:
             label = remedies.ACCEPTANCE_LABEL
             yield offer(label, "accept_finding", id=finding.kind.id, fingerprint=finding.fingerprint)

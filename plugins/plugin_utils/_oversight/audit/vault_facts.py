@@ -26,6 +26,7 @@ from ..._state.ledger import (
     current_revisions,
     exported_certificates,
     freeze_standing,
+    logged_archives,
     records,
     replaced_keys,
     signing_register,
@@ -38,7 +39,7 @@ from ..._state.vault import paging
 from ..._state.vault.contract import Vault
 from ..host_survey.survey import ObservedReceipt
 from ..status import activity
-from . import finding_kinds, finding_steps, past_recoveries, unproven_groups
+from . import finding_kinds, finding_steps, missing_records, past_recoveries, unproven_groups
 from .fleet_facts import Finding, ObservedVault
 
 #: The number of objects in one vault request.
@@ -72,6 +73,12 @@ def read_vault(
         recovery_groups: The recovery groups in the current inventory.
         hosts: The host names in the current inventory.
     """
+    heads = _list_receipt_heads(receipts)
+    heads += expected_heads
+    log = event_log.verify(vault, heads, list(signing_certificates))
+    log_findings, alarms = _evaluate_log(log, set(known_problems))
+    logged_ids = {key_id for event in log.events for key_id in logged_archives.list_key_ids(event)}
+
     survey = read_survey(vault, recovery_groups, hosts)
     keys = [assessment.key for assessment in survey.keys.values()]
     revisions_by_key = {key.key_id: key.revisions for key in keys if key.revisions}
@@ -79,15 +86,11 @@ def read_vault(
     incomplete = _list_incomplete_revisions(vault, keys)
 
     findings = list(_find_damaged_records(vault, survey, incomplete))
+    findings += missing_records.find(vault, survey, logged_ids)
     findings += _find_orphans(vault, _collect_referenced_paths(keys))
     findings += _find_invalid_names(vault)
     findings += unproven_groups.find_unfinished_resharings(vault, revisions_by_key)
     registered, proven, created = _read_signing_register(vault, revisions_by_key)
-
-    heads = _list_receipt_heads(receipts)
-    heads += expected_heads
-    log = event_log.verify(vault, heads, list(signing_certificates))
-    log_findings, alarms = _evaluate_log(log, set(known_problems))
 
     banned = standing.list_banned(vault)
     departed = standing.list_departed_keys(vault)

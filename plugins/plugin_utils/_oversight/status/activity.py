@@ -36,6 +36,7 @@ from ..._state.ledger import (
     exported_certificates,
     history_requests,
     kinds,
+    logged_archives,
     lost_bans,
     people,
 )
@@ -53,7 +54,11 @@ _SIGNED_PREFIX = b'{"payload":'
 _POLICY_MARKER = policy_notes.MARKER.encode()
 
 #: JSON members are sorted, so an unsigned event begins with its action. Parsing all events would double the time.
-_EVENT_PREFIXES = (_SIGNED_PREFIX, *(f'{{"action":"{action}"'.encode() for action in ACTIONS))
+_EVENT_PREFIXES = (
+    _SIGNED_PREFIX,
+    logged_archives.UNSIGNED_PREFIX,
+    *(f'{{"action":"{action}"'.encode() for action in ACTIONS),
+)
 _PAGE_SIZE = 200
 
 
@@ -86,9 +91,12 @@ def read_events(vault: Vault) -> list[Event]:
 
 
 def read_events_and_index(vault: Vault) -> tuple[list[Event], event_index.EventIndex]:
-    """Return the result of ``read_events``, and an index of the log that makes the next call faster if it is stored."""
-    # The name omits the notes of the policy and of lost bans. An index from before those existed is still complete.
-    selection = event_index.Selection(" ".join([*ACTIONS, "alarm", "export"]), _may_be_needed, _is_needed)
+    """Return the result of ``read_events``, and an index of the log that makes the next call faster if it is stored.
+
+    The index has the IDs of the keys that the log shows as archived.
+    """
+    name = " ".join([*ACTIONS, "alarm", "export"])
+    selection = event_index.Selection(name, _may_be_needed, _is_needed, logged_archives.list_key_ids)
     return event_index.read_selected(vault, selection)
 
 

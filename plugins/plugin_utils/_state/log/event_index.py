@@ -5,17 +5,18 @@
 
 The controller remembers which events up to a certain head were selected. Invariants:
 
-- The index holds no content. The selected events, and all that follow the head, are read from the vault each time.
+- The index holds no event. The selected events, and all that follow the head, are read from the vault each time.
+- It holds the key IDs that a rule collects from other events. They may only cause a report, never prevent one.
 - It counts only while the vault has the head's event unchanged. A restored, rewritten or different log is read again.
 - The head never passes a gap in the numbers, which an event could still fill.
-- It is only a cache: if it is missing or damaged, the whole log is read.
+- It is only a cache: if it is missing, damaged or of an earlier format, the whole log is read.
 """
 
 from __future__ import annotations
 
 import os
-from collections.abc import Callable
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from ....module_utils._base.errors import FileError, FormatError, ObjectNameError, StateError
@@ -31,8 +32,8 @@ from ..vault.contract import Vault
 from ..vault.controller_state import get_state_directory
 from . import event_log
 
-_FORMAT = "keyops-event-index/1"
-_FIELDS = {"selection": str, "number": int, "digest": str, "events": list}
+_FORMAT = "keyops-event-index/2"
+_FIELDS = {"selection": str, "number": int, "digest": str, "events": list, "key_ids": list}
 
 #: The index is stored once it saves reading this many events.
 _MIN_SAVED_EVENTS = 50
@@ -47,11 +48,13 @@ class Selection:
     Attributes:
         name: Identifies the rule. An index that was built with another rule is ignored.
         may_select: Returns False for the bytes of an event that need not be parsed.
+        collect_key_ids: Returns the key IDs to remember of an event, which is then not read again unless it is selected.
     """
 
     name: str
     may_select: Callable[[bytes], bool]
     selects: Callable[[Event], bool]
+    collect_key_ids: Callable[[Event], Iterable[str]] = lambda _event: ()
 
 
 @dataclass(frozen=True)
@@ -59,12 +62,14 @@ class EventIndex:
     """The vault paths of the events up to ``head`` that the rule named ``selection`` selects.
 
     Attributes:
+        key_ids: All that the rule has collected.
         unsaved: The number of those events, selected or not, that the stored index does not cover.
     """
 
     selection: str
     head: Head
     event_paths: tuple[str, ...] = field(default=(), repr=False)
+    key_ids: frozenset[str] = field(default=frozenset(), repr=False)
     unsaved: int = 0
 
 
@@ -72,6 +77,7 @@ def read_selected(vault: Vault, selection: Selection) -> tuple[list[Event], Even
     """Return the selected events of the log in order, unverified, and the index that ``store`` can keep."""
     index, events = _read_indexed(vault, selection)
     event_paths = list(index.event_paths)
+    key_ids = set(index.key_ids)
     number = index.head.number
     head_content = None
 
@@ -83,16 +89,17 @@ def read_selected(vault: Vault, selection: Selection) -> tuple[list[Event], Even
         if not selection.may_select(content):
             continue
         for event in event_statement.parse_all([content]):
+            key_ids.update(selection.collect_key_ids(event))
             if selection.selects(event):
                 events.append(event)
                 event_paths.append(path)
 
     if head_content is None:
-        return events, index
+        return events, replace(index, key_ids=frozenset(key_ids))
     head_path = paths.event(number)
     covered = tuple(path for path in event_paths if path <= head_path)
     head = Head(number, canonical.hash_bytes(head_content))
-    return events, EventIndex(selection.name, head, covered, unsaved=number - index.head.number)
+    return events, EventIndex(selection.name, head, covered, frozenset(key_ids), unsaved=number - index.head.number)
 
 
 def store(vault: Vault, index: EventIndex) -> None:
@@ -110,6 +117,7 @@ def store(vault: Vault, index: EventIndex) -> None:
         "number": index.head.number,
         "digest": index.head.digest,
         "events": list(index.event_paths),
+        "key_ids": sorted(index.key_ids),
     }
     path = _get_file_path(vault)
     try:
@@ -141,7 +149,9 @@ def _parse(content: bytes) -> EventIndex:
     members = canonical.load_object(content, _FORMAT, _FIELDS)
     if members["number"] < 1 or not all(isinstance(path, str) for path in members["events"]):
         raise FormatError(f"{_FORMAT}: number or events is invalid")
-    return EventIndex(members["selection"], Head(members["number"], members["digest"]), tuple(members["events"]))
+    head = Head(members["number"], members["digest"])
+    key_ids = frozenset(map(canonical.check_digest, members["key_ids"]))
+    return EventIndex(members["selection"], head, tuple(members["events"]), key_ids)
 
 
 def _get_file_path(vault: Vault) -> Path:

@@ -4,15 +4,17 @@
 
 """What is left when the playbook status runs, and the exit status."""
 
+import contextlib
 import datetime
 import shutil
+import sqlite3
 from pathlib import Path
 
 import pytest
 from luks import archived_disks
 from plays.story import create_scene
 from simulation import exit_table
-from simulation.exit_table import PASSES, wait
+from simulation.exit_table import PASSES, prove, wait
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import slot_notes
 
@@ -47,11 +49,6 @@ def report_break_in(fleet):
     assert "Rebuild host1" in outcome.message
 
 
-def prove(fleet):
-    for agent in fleet.world.office.list_current():
-        agent.files.prove(fleet.world.vault_path)
-
-
 def renew(fleet):
     fleet.succeed("rotate")
 
@@ -74,6 +71,31 @@ def restore_older_vault(fleet):
     backup = shutil.copy(fleet.world.vault_path, fleet.world.desk / "backup.db")
     fleet.succeed("retire_host", keyops_host="host1", keyops_reason="replaced", keyops_host_is_gone=True)
     shutil.copy(backup, fleet.world.vault_path)
+
+
+def delete_objects(*prefixes):
+    def delete(fleet):
+        with contextlib.closing(sqlite3.connect(fleet.world.vault_path)) as database, database:
+            (trigger,) = database.execute("SELECT sql FROM sqlite_master WHERE name = 'object_destroy'").fetchone()
+            database.execute("DROP TRIGGER object_destroy")
+            for prefix in prefixes:
+                database.execute("DELETE FROM object WHERE path LIKE ?", (f"{prefix}/%",))
+            database.execute(trigger)
+
+    return delete
+
+
+def forget_controller_state(fleet):
+    shutil.rmtree(Path(fleet.world.build_environment()["XDG_STATE_HOME"], "keyops-controller"))
+
+
+def archive(fleet):
+    fleet.succeed("archive")
+
+
+def report_lost_agent(fleet):
+    group = fleet.site.shared["keyops_recovery_groups"][0]
+    group["lost"] = [group["agents"][0]["name"]]
 
 
 def recreate_vault(fleet):
@@ -100,6 +122,12 @@ ROWS = {
     "a quorum without a proof after 29 days": ([wait(days=29)], PASSES),
     "a quorum without a proof after 31 days": ([wait(days=31)], "KL033"),
     "a quorum with a late proof": ([wait(days=31), prove], PASSES),
+    "a quorum with overdue proofs": ([prove, wait(days=184), renew], "KL033"),
+    "a quorum with new proofs": ([prove, wait(days=184), renew, prove], PASSES),
+    "a lost agent": ([report_lost_agent], "KL040"),
+    "deleted records": ([delete_objects("records")], "KL066"),
+    "deleted records and events": ([delete_objects("records", "events"), forget_controller_state], "KL066"),
+    "deleted records of keys that are archived again": ([delete_objects("records"), archive], PASSES),
     "an unfinished incident": ([report_break_in], "KL058"),
     "a lost key": ([lose_key], "KL031"),
     "a lost key that is accepted": ([lose_key, accept_loss(days=10)], PASSES),

@@ -123,7 +123,10 @@ def test_deposit_receipt_and_what_came_since(escrow, monkeypatch):
     assert [row["key_id"] for row in escrow.keep_receipt()["results"]] == [third]
     with open_vault({"backend": "sqlite", "path": str(escrow.scene.vault_path)}, True) as vault:
         seen = vault_facts.read_vault(vault, ())
-    (finding,) = archive_findings.find_outdated_deposits(seen)
+    (finding,) = archive_findings.find_outdated_deposits(seen.survey, later + datetime.timedelta(days=119))
+    assert not finding.severity
+    (finding,) = archive_findings.find_outdated_deposits(seen.survey, later + datetime.timedelta(days=120))
+    assert finding.severity == "high"
     assert finding.kind.id == "KL035" and "1 key archived since, such as mail1:" in finding.detail
     assert escrow.write()["key_count"] == 3
 

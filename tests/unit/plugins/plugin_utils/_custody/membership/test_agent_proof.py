@@ -71,7 +71,7 @@ def test_the_audit_counts_present_proofs(scene):
         moment = AuditTime(times.now(), datetime.timedelta(days=30))
         with open_vault({"backend": "sqlite", "path": str(scene.vault_path)}, True) as vault:
             seen = vault_facts.read_vault(vault, ())
-        return [finding.kind.id for finding in agent_findings.find_agent_problems(seen, (), moment)]
+        return [finding.kind.id for finding in agent_findings.find_agent_problems(seen.survey, (), moment)]
 
     first, second, _third = scene.agents
     first.prove(scene.vault_path)

@@ -55,6 +55,22 @@ def test_the_cost_does_not_depend_on_the_length_of_the_log() -> None:
     assert 0 < costs[1] <= costs[0] < 10
 
 
+def test_the_archived_keys_are_remembered_without_reading_their_events_again() -> None:
+    vault = create_log()
+    key_ids = [f"{number:064x}" for number in range(1, 61)]
+    for key_id in key_ids:
+        event_log.append(
+            vault, action="archive", outcome="success", actor="tester", host="", keys=[(key_id, "record 1")]
+        )
+    read_numbers(vault)
+    vault.requested = 0
+
+    _events, index = activity.read_events_and_index(vault)
+
+    assert index.key_ids == set(key_ids)
+    assert 0 < vault.requested < 10
+
+
 def test_a_log_that_was_restored_and_has_grown_again_is_read_anew() -> None:
     assert read_numbers(create_log()) == [1]
     restored = create_log(10)
