@@ -193,6 +193,8 @@ class SourcedCrl(TypedDict):
     source: str
     #: Whether it is from a declared CA, which never withdraws a revocation, and may be under another root.
     is_declared: bool
+    #: Whether it is of a CA's former key or name. Only the CA knows whether it must still be renewed.
+    is_former: bool
 
 
 class Gap(TypedDict):
@@ -241,6 +243,10 @@ class TrustRequest(TypedDict):
     explained: list[str]
     #: The key IDs of the former roots that the vault knows as banned or as a declared CA's.
     removable_roots: list[str]
+    #: The key IDs of the former roots that stay, although only their name links them to a listed CA.
+    namesakes: list[str]
+    #: False if the run updates the files again, which may end their problems.
+    is_last: bool
 
 
 class FormerEntry(TypedDict):
@@ -263,6 +269,14 @@ class CrlDates(TypedDict):
     next_update: str
 
 
+class HeldRoot(TypedDict):
+    """A root in a member's ``ca_file``."""
+
+    file: str
+    key_id: str
+    description: str
+
+
 class TrustRow(TypedDict):
     """The outcome for one key's ``ca_file`` and ``crl_file``."""
 
@@ -272,6 +286,8 @@ class TrustRow(TypedDict):
     error: ErrorRow | None
     #: By key identifier, the CRLs that its ``crl_file`` has now; None if it has no such file.
     crls: dict[str, CrlDates] | None
+    #: The roots that its ``ca_file`` has now.
+    roots: list[HeldRoot]
 
 
 TRUST: Step[TrustRequest, list[FormerEntry], TrustRow] = Step("trust")

@@ -73,7 +73,7 @@ def publish(result: TaskResult, reported: Iterable[Message], host: str, is_hidde
         else:
             # An entry for a refusal must name the key or file, which no_log hides.
             has_valid_entry = listed.is_acceptable and not (is_hidden and listed.kind is entry.Kind.REFUSAL)
-            run_problems.add(host, complete, has_valid_entry)
+            run_problems.add(host if listed.is_about_host else "", complete, has_valid_entry)
     added = {"warnings": list(dict.fromkeys(warnings)), "remedies": remedies.list_steps(offered)}
     return {**result, **{name: values for name, values in added.items() if values}}
 

@@ -4,7 +4,8 @@
 
 """The one rule for when a certificate, a CRL or a cryptoperiod is due for renewal (docs/reference/rotation.md).
 
-Rotation acts on it, provisioning warns, and the audit reports what is overdue.
+Rotation acts on it, provisioning warns, and the audit reports what is overdue. Hosts need the arithmetic too, so that
+is in lead_times.py.
 """
 
 from __future__ import annotations
@@ -14,41 +15,20 @@ import time
 
 from ...module_utils._base.errors import FormatError, OptionError
 from ...module_utils._base.formats import periods, times
+from ...module_utils._base.formats.lead_times import DEFAULT_AHEAD as DEFAULT_AHEAD
+from ...module_utils._base.formats.lead_times import compute_due_time as compute_due_time
+from ...module_utils._base.formats.lead_times import compute_lead_time as compute_lead_time
+from ...module_utils._base.formats.lead_times import compute_overdue_time as compute_overdue_time
 from ...module_utils._base.messages import Message
 from ...module_utils._base.playbook_names import ROTATE
 from ...module_utils._base.remedies import Remedy
 
-#: The default of ``keyops_rotate_ahead``.
-DEFAULT_AHEAD = datetime.timedelta(days=periods.DEFAULT_AHEAD_DAYS)
-#: A shorter lifetime is renewed halfway, so that one missed daily run is harmless.
-_SHORT_LIFETIME = datetime.timedelta(days=10)
 #: The option ``before`` may come from another clock. If it is at most this far in the future, the task waits for it.
 _MAX_CLOCK_SKEW = datetime.timedelta(seconds=5)
 #: For ``read_before``, the effect of a time that selects certificates.
 RENEWAL = "certificates would be renewed"
 _HOUR = datetime.timedelta(hours=1)
 _DAY = datetime.timedelta(days=1)
-
-
-def compute_lead_time(
-    start: datetime.datetime, end: datetime.datetime, ahead: datetime.timedelta
-) -> datetime.timedelta:
-    """Return how long before its end a validity period is due: ``ahead``, but at most a third or half of the period."""
-    lifetime = end - start
-    divisor = 2 if lifetime < _SHORT_LIFETIME else 3
-    return min(ahead, lifetime / divisor)
-
-
-def compute_due_time(start: datetime.datetime, end: datetime.datetime, ahead: datetime.timedelta) -> datetime.datetime:
-    """Return the time from which a validity period is due for renewal."""
-    return end - compute_lead_time(start, end, ahead)
-
-
-def compute_overdue_time(
-    start: datetime.datetime, end: datetime.datetime, ahead: datetime.timedelta
-) -> datetime.datetime:
-    """Return the time by which a scheduled rotation should have renewed a validity period: halfway from due to end."""
-    return end - compute_lead_time(start, end, ahead) / 2
 
 
 def check_short_lifetime(name: str, start: datetime.datetime, end: datetime.datetime) -> list[Message]:

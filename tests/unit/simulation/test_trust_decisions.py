@@ -12,6 +12,7 @@ import pytest
 from faults.outside import key_id
 from issuers.mutual_tls_fleet import MutualTlsFleet
 from issuers.new_fleet import build_issuer
+from plays import problem_ends
 from plays.story import openssl, run_flow
 from simulation.player.runs import Run
 
@@ -197,21 +198,26 @@ def test_an_item_limits_its_file_to_one_ca(fleet):
 
 
 @pytest.mark.full
-def test_revocations_that_a_rebuilt_intermediate_hides_from_gnutls_are_reported(fleet, tmp_path, monkeypatch):
+def test_revocations_that_a_rebuilt_intermediate_hides_from_gnutls_fail_the_run(fleet, tmp_path, monkeypatch):
+    fleet.members[0]["issuer"] = build_issuer(fleet.root, "safe")
     retired = fleet.add_member("web2", "retired")
     fleet.run("provision")
     revoke(fleet.issuing, retired)
     fleet.run("provision", limit="web1")
-    shutil.rmtree(tmp_path / "ca1")
+    (tmp_path / "ca1").rename(tmp_path / "backup")
     (tmp_path / "ca1").mkdir(mode=0o700)
     fleet.issuing["lost"] = "replace"
     later = times.now() + datetime.timedelta(hours=2)
     monkeypatch.setattr(times, "now", lambda: later)
 
-    outcome = fleet.play(Run("provision", limit="ca1,web1"), **fleet.variables)
+    def provision(variables):
+        return fleet.play(Run("provision", variables, limit="ca1,web1"), **fleet.variables)
 
-    assert "lacks 1 revocation(s) of its former key, so GnuTLS accepts" in outcome.screen
-    assert "certificate revoked" in fleet.verify(retired["certificate"], "-no_check_time")
+    def restore_records(_problem):
+        assert "certificate revoked" in fleet.verify(retired["certificate"], "-no_check_time")
+        shutil.copytree(tmp_path / "backup/ca-records", tmp_path / "ca1/ca-records", dirs_exist_ok=True)
+
+    problem_ends.check("hidden-revocations", provision, "Restore that CA's records", restore_records)
 
 
 @pytest.mark.full

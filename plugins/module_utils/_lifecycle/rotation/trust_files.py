@@ -15,7 +15,6 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
-import datetime
 import os
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
@@ -23,7 +22,7 @@ from typing import TYPE_CHECKING, Literal, TypeVar
 
 from ..._base import messages, remedies
 from ..._base.errors import FileError, FormatError, KeyopsError, OptionError, StateError
-from ..._base.formats import canonical, times, x509_loading
+from ..._base.formats import canonical, x509_loading
 from ..._base.fs import safe_directories, safe_files
 from ..._base.host_task import FlowResult, HostTask
 from ..._base.messages import Message
@@ -45,8 +44,6 @@ if TYPE_CHECKING:
 _Signed = TypeVar("_Signed")
 _LABELS = {"crl_file": (crl_sets.LABEL,), "ca_file": pem.CERTIFICATE}
 _MODE = 0o644
-#: CRLs that expire within this time cannot wait for a later daily run.
-_URGENT = datetime.timedelta(days=2)
 
 
 _Result = FlowResult[list[protocol.FormerEntry], protocol.TrustRow]
@@ -115,7 +112,7 @@ class _Update:
         for item in self._task.params["keys"]:
             if not (item["ca_file"] or item["crl_file"]):
                 continue
-            row = protocol.TrustRow(key=item["key"], written=[], pending=False, error=None, crls=None)
+            row = protocol.TrustRow(key=item["key"], written=[], pending=False, error=None, crls=None, roots=[])
             self._rows[item["key"]] = row
             key = ServedKey(item)
             try:
@@ -246,16 +243,9 @@ class _Update:
             entries = content.list_entries(needed)
         if entries:
             self._write(plan, entries)
-        for entry in content.list_kept(set(needed).difference(self._request["explained"])):
-            cause = (
-                f"{file.path} keeps {entry.description}, which its CA no longer reports, because valid certificates "
-                "depend on it"
-            )
-            remedy = Remedy(
-                f"Run {ROTATE.name} to replace those; to drop it now, remove the file. If job slicing has removed that "
-                "CA from the inventory, give each job the whole inventory and a limit instead"
-            )
-            messages.report(Message("kept-trust-entry", cause, remedy, place=file.path))
+        if file.option == "ca_file":
+            self._note_roots(file, entries)
+        self._report_kept(plan, needed)
         self._report_problems(plan)
         if plan.gap and plan.gap["is_optional"]:
             if content.awaited and self._request["is_incident"]:
@@ -267,6 +257,22 @@ class _Update:
             self._fail(file, plan.gap["error"])
         if file.option == "crl_file" and entries:
             self._examine_crls(plan, entries)
+
+    def _note_roots(self, file: _File, entries: Sequence[Entry]) -> None:
+        """Return a file's roots to the controller, which looks them up in the vault's bans."""
+        roots = [
+            protocol.HeldRoot(file=file.path, key_id=root.key_id, description=root.description) for root in entries
+        ]
+        self._rows[file.keys[0].item["key"]]["roots"] = roots
+
+    def _report_kept(self, plan: _Plan, needed: Sequence[str]) -> None:
+        """Report the entries that stay although no CA reports them, unless the controller does."""
+        for entry in plan.content.list_kept(needed):
+            if entry.key_id in self._request["namesakes"]:
+                if self._request["is_last"]:
+                    messages.report(_explain_namesake(plan.file.path, entry))
+            elif entry.ca_id not in self._request["explained"]:
+                messages.report(_explain_kept(plan.file.path, entry))
 
     def _list_roots(self, plan: _Plan, needed: Sequence[str]) -> list[Entry]:
         """Return the entries of a ``ca_file``, with the user's own roots, and record the supplied ones."""
@@ -300,28 +306,30 @@ class _Update:
         awaited = plan.content.awaited
         if not (gap["can_wait"] and plan.content.present) or (awaited and self._request["is_incident"]):
             return False
-        if plan.file.option == "ca_file":
-            return True
-        return not any(crl_sets.expires_by(crl, times.now() + _URGENT) for crl in _load_crls(awaited))
+        return plan.file.option == "ca_file" or not any(entry.has_expired for entry in awaited)
 
     def _examine_crls(self, plan: _Plan, entries: Sequence[Entry]) -> None:
-        """Report the dates of the file's CRLs, and those about to expire for which no problem is reported yet."""
+        """Return the dates of the file's CRLs, and report those that are expired, overdue or incomplete."""
+        content = plan.content
         dates: dict[str, protocol.CrlDates] = {}
-        present = {entry.text for entry in plan.content.present}
         crls = _load_crls(entries)
-        messages.report(*shared_issuer_names.check_shared_names(_load_crls(plan.content.present), crls, plan.file.path))
-        messages.report(*shared_issuer_names.list_hidden_revocations(crls, plan.file.path))
+        messages.report(*shared_issuer_names.check_shared_names(_load_crls(content.present), crls, plan.file.path))
+        problems = shared_issuer_names.list_hidden_revocations(crls, plan.file.path)
+        of_former_keys = {offered["crl"] for offered in self._request["crls"] if offered["is_former"]}
         for entry, crl in zip(entries, crls):
-            if entry.ca_id and entry not in plan.content.former:
+            is_former = entry in content.former
+            if entry.ca_id and not is_former:
                 dates.setdefault(entry.ca_id, crl_sets.read_dates(crl))
-            if entry in plan.content.awaited or entry in plan.content.former or plan.content.problems:
+            # The hosts for which the controller explains an entry may have been deleted.
+            if content.problems or (is_former and entry.ca_id in self._request["explained"]):
                 continue
-            if entry.has_expired:
+            if entry.has_expired and entry in content.current:
                 error = StateError(f"{entry.description} has expired", crl_sets.offer_renewal())
                 self._fail(plan.file, error.build_row())
-            elif entry.text in present and crl_sets.expires_by(crl, times.now() + _URGENT):
-                cause = f"{plan.file.path}: {entry.description} expires within two days"
-                messages.report(Message("expiring-trusted-crl", cause, crl_sets.offer_renewal(), place=plan.file.path))
+            elif crl_sets.is_overdue(crl) and entry.text not in of_former_keys:
+                problems.append(_explain_overdue(plan.file.path, entry, crl, is_former))
+        if self._request["is_last"]:
+            messages.report(*problems)
         for key in plan.file.keys:
             self._rows[key.item["key"]]["crls"] = dates
 
@@ -391,6 +399,35 @@ class _Update:
             if steps:
                 joined["remedies"] = steps
             row["error"] = joined
+
+
+def _offer_replacement() -> Remedy:
+    return offer(f"Run {ROTATE.name} to replace the certificates that depend on it", "run", playbook="rotate")
+
+
+def _explain_kept(path: str, entry: Entry) -> Message:
+    cause = f"{path} keeps {entry.description}, which its CA no longer reports, because valid certificates depend on it"
+    remedy = _offer_replacement() + (
+        "; to drop it now, remove the file. If job slicing has removed that CA from the inventory, give each job the "
+        "whole inventory and a limit instead"
+    )
+    return Message("kept-trust-entry", cause, remedy, place=path)
+
+
+def _explain_namesake(path: str, root: Entry) -> Message:
+    cause = (
+        f"{path} keeps {root.description} with the key {root.key_id[:16]}..., because valid certificates depend on it. "
+        "The CA of that name in keyops_trusted_roots has another key and location"
+    )
+    remedy = _offer_replacement() + ". To distrust it now, delete it from the file"
+    return Message("unlisted-root-still-trusted", cause, remedy, path, root.key_id)
+
+
+def _explain_overdue(path: str, entry: Entry, crl: x509.CertificateRevocationList, is_former: bool) -> Message:
+    cause = f"{path}: {entry.description} is overdue, and valid only until {crl_sets.read_dates(crl)['next_update']}"
+    if is_former:
+        return Message("overdue-trusted-crl", f"{cause}. Its CA no longer reports it", _offer_replacement(), path)
+    return Message("overdue-trusted-crl", cause, crl_sets.offer_renewal(), path)
 
 
 def _explain_foreign_root(path: str, root: Entry) -> Message:

@@ -19,7 +19,7 @@ from dataclasses import dataclass, field
 
 from ..._base import remedies
 from ..._base.errors import FormatError, StateError, record_missing_library
-from ..._base.formats import times, x509_loading
+from ..._base.formats import lead_times, times, x509_loading
 from ..._base.playbook_names import ROTATE, choose
 from ..._base.remedies import Remedy, offer
 from ..._protocol.key_services import CrlDates, SourcedCrl, TrustRequest
@@ -76,6 +76,14 @@ def parse(content: bytes) -> list[x509.CertificateRevocationList]:
 def expires_by(crl: x509.CertificateRevocationList, time: datetime.datetime) -> bool:
     """Return whether a CRL has expired at this time. One without nextUpdate never does."""
     return _has_next_update(crl) and get_utc_time(crl, "next_update") <= time
+
+
+def is_overdue(crl: x509.CertificateRevocationList) -> bool:
+    """Return whether a CRL should have been replaced by now."""
+    if not _has_next_update(crl):
+        return False
+    validity = (get_utc_time(crl, "last_update"), get_utc_time(crl, "next_update"))
+    return lead_times.compute_overdue_time(*validity, lead_times.DEFAULT_AHEAD) <= times.now()
 
 
 def read_dates(crl: x509.CertificateRevocationList) -> CrlDates:

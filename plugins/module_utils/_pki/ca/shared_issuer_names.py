@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Warn when a member's ``crl_file`` gets the CRL of another key under an issuer name that it shares.
+"""Report when a member's ``crl_file`` gets the CRL of another key under an issuer name that it shares.
 
 Java and rustls choose a CRL by its issuer's name, and reject the certificate if another key has signed that CRL.
 GnuTLS keeps only the latest CRL of a name.

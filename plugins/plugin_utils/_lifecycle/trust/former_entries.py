@@ -5,7 +5,8 @@
 """Decide which entries a member keeps although their CAs no longer report them.
 
 An entry stays while a valid certificate depends on it, also on a host that the inventory lacks. A banned root, and one
-that the operator has removed from ``keyops_trusted_roots``, never stay.
+that the operator has removed from ``keyops_trusted_roots``, never stay. A root with the name of a listed CA may be that
+CA's lost key, so it stays. Unless its key was at that CA's location, that is a problem.
 """
 
 from __future__ import annotations
@@ -25,6 +26,7 @@ from ..._ansible.managed_host import ManagedHost
 from ..._state.ledger import known_roots, presence, standing
 from ..._state.ledger.ca_dependence import CaDependence, InstalledRoot, Need
 from ..._state.ledger.presence import RunHosts
+from ..._state.vault.contract import Vault
 
 
 @dataclass(frozen=True)
@@ -46,11 +48,13 @@ class KeptEntries:
 
     Attributes:
         for_unknown_hosts: Those of them on which only unknown hosts depend. ``advice`` explains each.
+        namesakes: The key IDs of the roots among them that only their name links to a listed CA.
     """
 
     needed: list[str]
     for_unknown_hosts: list[str] = field(default_factory=list)
     advice: list[Message] = field(default_factory=list)
+    namesakes: list[str] = field(default_factory=list)
 
 
 def select_kept(
@@ -77,13 +81,15 @@ def select_kept(
         if entry["key_id"] and not _is_unlisted_namesake(entry, dependence.iterate_installed(entry["key_id"]), cas):
             needs.append((entry, dependence.find_root_need(entry["ca_id"], entry["key_id"])))
 
-    root_ids = {root["ca_id"] for root, need in needs if need.is_needed}
+    kept_roots = [root for root, need in needs if need.is_needed]
+    root_ids = {root["ca_id"] for root in kept_roots}
     root_ids.update(map(trusted_cas.read_identifier, trusted_cas.load(request["roots"])))
     needs += [(entry, dependence.find_crl_need(entry["ca_id"], root_ids)) for entry in entries if not entry["key_id"]]
     return KeptEntries(
         needed=[entry["ca_id"] for entry, need in needs if need.is_needed],
         for_unknown_hosts=[entry["ca_id"] for entry, need in needs if need.unknown_hosts],
         advice=[_explain_unknown_hosts(entry, need.unknown_hosts) for entry, need in needs if need.unknown_hosts],
+        namesakes=[root["key_id"] for root in kept_roots if not _shares_origin(host.vault, request, root)],
     )
 
 
@@ -132,7 +138,11 @@ def _is_unlisted_root(host: ManagedHost, request: TrustRequest, entry: FormerEnt
     listed = trusted_cas.load(request["declared_roots"])
     if not entry["key_id"] or any(root.subject.rfc4514_string() == entry["name"] for root in listed):
         return False
-    if host.vault is None:
-        return True
-    listed_origins = known_roots.list_origins(host.vault, [trusted_cas.read_key_id(root) for root in listed])
-    return listed_origins.isdisjoint(known_roots.list_origins(host.vault, [entry["key_id"]]))
+    return host.vault is None or not _shares_origin(host.vault, request, entry)
+
+
+def _shares_origin(vault: Vault, request: TrustRequest, root: FormerEntry) -> bool:
+    """Return whether a root's key was generated for the same location as that of a listed CA."""
+    listed_ids = [trusted_cas.read_key_id(listed) for listed in trusted_cas.load(request["declared_roots"])]
+    listed_origins = known_roots.list_origins(vault, listed_ids)
+    return not listed_origins.isdisjoint(known_roots.list_origins(vault, [root["key_id"]]))

@@ -19,7 +19,7 @@ from ....module_utils._base import messages
 from ....module_utils._base.errors import KeyopsError, OptionError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.messages import Message
-from ....module_utils._base.remedies import Remedy
+from ....module_utils._base.playbook_names import is_apply
 from ....module_utils._pki.ca import trusted_cas
 from ....module_utils._protocol import key_services as protocol
 from ....module_utils._protocol.common import ErrorRow, TaskResult
@@ -32,7 +32,7 @@ from ..._ansible.play_access import PlayAccess
 from ..._ansible.variable_scope import VariableScope
 from ..._certificates import ca_lineages
 from ..._state.ledger import member_crls, standing
-from . import ca_reports, former_entries, trust_lists, trust_requests
+from . import banned_roots, ca_reports, former_entries, trust_lists, trust_requests
 
 
 class PlannedVisit(TypedDict):
@@ -64,12 +64,14 @@ class Membership:
         caller: What the run does: ``provision``, ``rotate`` or ``compromise``.
         scope: The members with the same text share the CAs' reports.
         replaced_keys: The keys to which a rotation has given new certificates, or would have in check mode.
+        is_last: False if the run updates the files again.
     """
 
     play: PlayAccess
     caller: str
     scope: str
     replaced_keys: Sequence[str]
+    is_last: bool
 
 
 class Member:
@@ -87,6 +89,7 @@ class Member:
         self._caller = membership.caller
         self._scope = membership.scope
         self._replaced_keys = membership.replaced_keys
+        self._is_last = membership.is_last
 
         names = (trust_lists.ROOTS, trust_lists.CRLS)
         ca_inventory.refuse_facts(variables, names)
@@ -128,12 +131,14 @@ class Member:
         request = trust_requests.build(self._lists, cas, reports, skipped)
         request["is_incident"] = self._caller == "compromise"
         request["replaced_keys"] = list(self._replaced_keys) if self._host.check_mode else []
+        request["is_last"] = self._is_last
+        request["banned"] += banned_roots.find_listed(self._host.vault, request)
         reply = self._host.connection.call(protocol.TRUST, request)
-        _report_banned_roots(request)
         if reply.relay:
             kept = former_entries.select_kept(self._host, request, reply.relay, self._locate_cas(reports))
             request["needed"] = kept.needed
             request["explained"] = kept.for_unknown_hosts
+            request["namesakes"] = kept.namesakes
             request["removable_roots"] = former_entries.list_removable_roots(self._host, reply.relay)
             messages.report(*kept.advice)
             reply = self._host.connection.call(protocol.TRUST, request)
@@ -146,6 +151,9 @@ class Member:
                 Message("unread-people-ca", f"Members keep their entries, and get nothing new, from {reason}")
             )
         self._record_crls(reply.results)
+        if self._is_last:
+            replaces_keys = self._caller != "provision" or is_apply()
+            banned_roots.report(self._host.vault, request, reply.results, self._host.check_mode and replaces_keys)
         result = dict(reply.raw)
         changed_keys = [row["key"] for row in reply.results if row["written"]]
         # A rotation has already notified the services of the keys that were pending before.
@@ -219,13 +227,3 @@ def find_undeclared_root(templar: Any, variables: Mapping[str, Any], is_local: b
     except OptionError as error:
         return error.build_row()
     return None
-
-
-def _report_banned_roots(request: protocol.TrustRequest) -> None:
-    for root in trusted_cas.load(request["roots"]):
-        key_id = trusted_cas.read_key_id(root)
-        if key_id in request["banned"]:
-            cause = f"The root {trusted_cas.describe(root)} is banned"
-            messages.report(
-                Message("banned-trusted-root", cause, Remedy("Remove it from keyops_trusted_roots"), key_id=key_id)
-            )

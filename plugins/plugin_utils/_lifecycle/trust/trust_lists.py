@@ -138,7 +138,9 @@ def _add_crls(lists: TrustLists, entry: object, source: str) -> None:
     has_crls = crl_sets.LABEL in labels or crl_dates.read_issuer(content) is not None
     if has_crls:
         for crl in crl_sets.parse(content):
-            lists.crls.append(SourcedCrl(crl=trusted_cas.encode(crl), source=source, is_declared=False))
+            lists.crls.append(
+                SourcedCrl(crl=trusted_cas.encode(crl), source=source, is_declared=False, is_former=False)
+            )
     if not has_crls or labels.intersection(pem.CERTIFICATE):
         for facts in ca_replies.parse(content, "its content"):
             if facts.is_authority:

@@ -95,12 +95,15 @@ def build(
         needed=None,
         explained=[],
         removable_roots=[],
+        namesakes=[],
+        is_last=True,
     )
     for ca in cas:
         report = reports[ca.name]
         request["cas"] += report.chains
         request["banned"] += report.banned
-        request["crls"] += [SourcedCrl(crl=crl, source=ca.describe(), is_declared=True) for crl in report.crls]
+        for position, crl in enumerate(report.crls):
+            request["crls"].append(SourcedCrl(crl=crl, source=ca.describe(), is_declared=True, is_former=position > 0))
 
     trusted = trusted_cas.list_under(roots, trusted_cas.load(request["cas"]))
     relevant = [ca for ca in cas if not reports[ca.name].is_excluded and _may_be_trusted(ca, cas, reports, trusted)]

@@ -226,10 +226,10 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "hidden-revocations",
-        Kind.ADVICE,
-        "The latest CRL of a CA lacks revocations of its former key",
+        Kind.PROBLEM,
+        "In a `crl_file`, the latest CRL of a CA lacks revocations of its former key, so GnuTLS accepts those "
+        "certificates",
         "Restore that CA's records, or revoke the former key's certificate with the playbook compromise",
-        is_about_host=False,
     ),
     Entry(
         "offline-ca-needed",

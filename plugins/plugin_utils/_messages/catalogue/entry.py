@@ -30,7 +30,7 @@ class Entry:
         title: What has happened, in one sentence without a full stop.
         remedy: What ends it. A message may word that for its own key. Only advice may leave nothing to do.
         is_acceptable: False if an acceptance would waive a rule that never bends, or if an option states the intention.
-        is_about_host: False for advice that is the same for all hosts. It names none, so Ansible displays it once.
+        is_about_host: False for a message that is the same for all hosts. It names none, and is displayed once.
     """
 
     id: str

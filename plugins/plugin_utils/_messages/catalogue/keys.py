@@ -106,6 +106,12 @@ ENTRIES: tuple[Entry, ...] = (
         "Have those replaced",
     ),
     Entry(
+        "unlisted-root-still-trusted",
+        Kind.PROBLEM,
+        "A `ca_file` keeps an unlisted root that has the name of a listed one, because valid certificates depend on it",
+        "Have those replaced, or delete the root from the file",
+    ),
+    Entry(
         "dropped-trust-entry",
         Kind.ADVICE,
         "A `ca_file` or `crl_file` loses an unexpired entry. A copy of the file is kept",
@@ -114,9 +120,9 @@ ENTRIES: tuple[Entry, ...] = (
         "outdated-trust-file", Kind.ADVICE, "A `ca_file` or `crl_file` keeps its entries for a CA that has not answered"
     ),
     Entry(
-        "expiring-trusted-crl",
-        Kind.ADVICE,
-        "A CRL in a `crl_file` expires within two days",
+        "overdue-trusted-crl",
+        Kind.PROBLEM,
+        "A CRL in a `crl_file` is overdue",
         "Run again with its CA online, or update its file in `keyops_crls`",
     ),
     Entry(
@@ -150,10 +156,9 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "banned-trusted-root",
-        Kind.ADVICE,
-        "A root in `keyops_trusted_roots` is banned",
-        "Remove it from the list",
-        is_about_host=False,
+        Kind.PROBLEM,
+        "A `ca_file` has a root whose key is banned",
+        "Remove it from `keyops_trusted_roots`. If it is a declared CA, run `apply` with that CA online",
     ),
     Entry(
         "foreign-trusted-root",

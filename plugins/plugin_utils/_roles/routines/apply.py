@@ -168,7 +168,7 @@ class Apply(Routine[Inputs]):
     def _look_again(self) -> None:
         work = self._work
         if work.values.get("_has_due_keys") and not self.run.play.check_mode:
-            self._update_trust()  # a renewal's reload must find these files
+            self._update_trust(is_last=False)  # a renewal's reload must find these files
         self.run.stage = order.SECOND_LOOK
         self.run.wait()
         work.options["is_second_look"] = True
@@ -215,10 +215,10 @@ class Apply(Routine[Inputs]):
         self._withheld = sorted(recovery.withheld)
         work.failures += recovery.failures
 
-    def _update_trust(self, predicted_keys: list[str] | None = None) -> services.TrustUpdate:
+    def _update_trust(self, predicted_keys: list[str] | None = None, is_last: bool = True) -> services.TrustUpdate:
         if not self._has_trust_files:
             return services.TrustUpdate()
-        return self._work.services.update_trust(_TRUST_CALLER, predicted_keys or ())
+        return self._work.services.update_trust(_TRUST_CALLER, predicted_keys or (), is_last)
 
     def _serve(self) -> None:
         """Do step 6, once. Without upkeep, the renewals notify all services, and the role writes those files."""

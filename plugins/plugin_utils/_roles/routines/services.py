@@ -130,7 +130,7 @@ class Services:
             self.is_down = True
         return self._notification
 
-    def update_trust(self, caller: str, predicted_keys: Sequence[str] = ()) -> TrustUpdate:
+    def update_trust(self, caller: str, predicted_keys: Sequence[str] = (), is_last: bool = True) -> TrustUpdate:
         """Write ``ca_file`` and ``crl_file`` when no CA changes any more, and return the outcome.
 
         The arguments are those of a ``Membership``.
@@ -140,7 +140,7 @@ class Services:
 
         run = self._run
         items = declared_keys.select(self._list_declared(), "key_services", self._settings.issuer, True)
-        membership = members.Membership(run.play, caller, name_trust_scope(run, caller), predicted_keys)
+        membership = members.Membership(run.play, caller, name_trust_scope(run, caller), predicted_keys, is_last)
 
         def call(step: members.TrustStep) -> CallResult[members.TrustValues]:
             entry = partial(key_services.run_as_member, membership, step)
