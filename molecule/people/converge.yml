@@ -46,6 +46,7 @@
       ansible.builtin.import_tasks: tasks/run.yml
       vars:
         step: married
+        status: 2
         rows: ["{{ anna_married }}", "{{ ben_left }}", "{{ dev }}", "{{ eva }}"]
         expected:
           files:
@@ -69,7 +70,9 @@
             dev: [dev/second/encryption]
             eva: [eva/second/encryption]
 
-    - name: Check that the run has named Cara
+    - name: Check that the run has failed only for Cara
       ansible.builtin.assert:
-        that: "'No longer listed, and nothing is revoked (1): cara' in run.stdout"
+        that:
+          - "'cara: the list no longer has their row' in run.stderr"
+          - "'failed=0' in run.stdout"
         fail_msg: "{{ run.stdout_lines }}"

@@ -159,6 +159,15 @@ assumed_valid:
   returned: success
   type: list
   elements: str
+ordering_stations:
+  description: By a person's ID, the other station to which their order is left.
+  returned: success
+  type: dict
+provisional:
+  description: The messages that a CA's answer may outdate. The role reports those of its last call.
+  returned: success
+  type: list
+  elements: dict
 problem:
   description: The C(msg) and C(error_class) with which the role fails at its end. Null if nobody has a problem.
   returned: success

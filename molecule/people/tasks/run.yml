@@ -4,6 +4,7 @@
 #   rows:       the list
 #   arguments:  further arguments of ansible-playbook
 #   duties:     the vault's logins that the run has
+#   status:     the run's exit status, if it is not 0
 #   expected:   some of the values that `office.py observe` prints
 - name: Write the list for the step {{ step }}
   ansible.builtin.copy:
@@ -26,6 +27,7 @@
     XDG_STATE_HOME: "{{ work_folder }}/state"
   register: run
   changed_when: true
+  failed_when: run.rc != status | default(0)
 
 - name: Hand over the files and pages, import them, sign, and read all mail
   ansible.builtin.command:

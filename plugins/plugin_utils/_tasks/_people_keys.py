@@ -33,7 +33,7 @@ from ...module_utils._base.remedies import offer
 from ...module_utils._pki.keys.identity import key_id_of_certificate
 from ...module_utils._pki.statements.codec import check_reason
 from ...module_utils._protocol import _people_keys as protocol
-from ...module_utils._protocol.common import TaskResult
+from ...module_utils._protocol.common import MessageRow, TaskResult
 from ...module_utils._protocol.key_archive import ArchiveSettings
 from ...module_utils._protocol.key_certificate import WaitingRow
 from .._ansible.controller_task import ControllerTask
@@ -46,10 +46,12 @@ from .._state.ledger.person import Cause
 from .._state.log import event_log, known_heads
 from .._state.vault.contract import Vault
 from .._workflows.people import (
+    absent_people,
     address_book,
     ca_certificates,
     ca_revocations,
     deliveries,
+    delivery_plans,
     forgotten_keys,
     help_desk,
     histories,
@@ -112,6 +114,10 @@ class PeopleValues(TypedDict):
     assumed_cas: dict[str, str] | None
     #: The IDs of the keys that count as not revoked, if only an errand can ask an issuer about them.
     assumed_valid: list[str]
+    #: By a person's ID, the other station to which their order is left.
+    ordering_stations: dict[str, str]
+    #: The messages that a CA's answer may outdate. The role reports those of its last call.
+    provisional: list[MessageRow]
     #: Names every person who has a problem. The module has not failed.
     problem: FailureValues | None
 
@@ -315,7 +321,8 @@ def _report_repeated_orders(people_run: PeopleRun) -> None:
             continue
         observed = people_run.observed
         has_left = bool(planned.after.left) or (person_id in observed.people.departed and not planned.is_served)
-        message = orders.explain_repetition(planned.before, kind, people_run.wanted.reason, observed.now, has_left)
+        person = delivery_plans.observe(planned.before, observed)
+        message = orders.explain_repetition(person, kind, people_run.wanted.reason, observed.now, has_left)
         if message:
             messages.report(message)
             people_run.progress["instructions"].append(message.format())
@@ -326,7 +333,7 @@ def _report_plan(people_run: PeopleRun) -> None:
     plan = people_run.plan
     for label, failure in plan.mistakes.items():
         people_run.record_problem(label, failure.build_row())
-    messages.report(*row_changes.list_advice(plan.changes.values()))
+    messages.report(*row_changes.list_messages(plan.changes.values()))
     for planned in plan.people.values():
         messages.report(*planned.advice)
         if planned.problem:
@@ -338,36 +345,19 @@ def _report_plan(people_run: PeopleRun) -> None:
     former_upns = {planned.after.id: planned.former_upns for planned in plan.people.values()}
     logins.report_former(former_upns, people_run.host.inventory)
 
-    unknown = sorted(set(people_run.wanted.confirmed_rows) - plan.changes.keys())
+    unknown = sorted(set(people_run.wanted.confirmed_rows) - plan.changes.keys() - people_run.everyone.keys())
     if unknown:
         cause = f"keyops_people_confirm: no row has the id {join_first(unknown, _MAX_NAMED_PEOPLE)}"
         messages.report(Message("unknown-confirmed-id", cause))
-    if plan.vanished:
-        cause = (
-            f"the list no longer has {join_first(plan.vanished, len(plan.vanished))}. That alone revokes nothing, "
-            "but they get no more keys"
-        )
-        messages.report(Message("person-no-longer-listed", cause))
-    present = plan.people.keys() - people_run.observed.people.departed
-    outsiders = [person_id for person_id in people_run.wanted.staff.outsiders if normalize(person_id) in present]
-    if outsiders:
-        cause = (
-            f"{join_first(outsiders, len(outsiders))}: no address is in {mail_domains.VARIABLE}. That alone revokes "
-            "nothing, but they get no more keys"
-        )
-        messages.report(Message("person-outside-mail-domains", cause))
-    for path in people_run.observed.people.damaged:
-        if path in people_run.observed.people.newer:
-            cause = f"the note {path} in the vault has a newer format"
-            messages.report(Message("newer-note-of-person", cause, place=path))
-        else:
-            cause = f"the note {path} in the vault is damaged, so the person's earlier state applies"
-            messages.report(Message("damaged-note-of-person", cause, place=path))
 
 
 def _report(people_run: PeopleRun, requests: Requests) -> TaskResult:
     """Return the task's result."""
     failure = summary.build_failure(people_run)
+    planned = people_run.plan.people.values()
+    with messages.hold() as provisional:
+        absent_people.report(people_run)
+        unfit_keys.report_waiting_renewals(people_run)
     values = PeopleValues(
         requests=requests,
         needed_requests=histories.find_needed_requests(people_run),
@@ -378,6 +368,8 @@ def _report(people_run: PeopleRun, requests: Requests) -> TaskResult:
         lines=summary.format_lines(people_run),
         assumed_cas=unfit_keys.describe_cas(people_run.observed) if people_run.wanted.can_deliver else None,
         assumed_valid=ca_revocations.list_assumed_valid(people_run),
+        ordering_stations={plan.after.id: plan.ordering_station for plan in planned if plan.ordering_station},
+        provisional=[message.dump() for message in provisional],
         problem=failure.dump() if failure else None,
     )
     result: TaskResult = {"changed": people_run.changed, **values}

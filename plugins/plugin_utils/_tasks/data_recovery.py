@@ -140,7 +140,7 @@ def _decrypt_with_recovery_request(task: ControllerTask[protocol.Options], reque
 def _compare_with_log(vault: Vault, request_id: str, outcome: protocol.DecryptReply) -> None:
     """Check the digest of the host's signed report of decrypted data (summary.json) against the event log.
 
-    Warn if the recovery request is closed, but the log has no event for that summary.
+    Report a problem if the recovery request is closed, but the log has no event for that summary.
 
     Raises:
         StateError: The newest event of this recovery request names another summary, or the log has no event for a

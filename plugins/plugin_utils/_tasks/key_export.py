@@ -166,7 +166,7 @@ def _read_requested_addresses(task: _Task) -> dict[str, frozenset[str]]:
         return exported_addresses.read_requested(task.list_declared_keys(declared_owners.OPTIONS))
     except OptionError as error:
         cause = f"the addresses in the exported certificates are not checked: {error.cause}"
-        messages.report(Message("export-addresses-not-checked", cause, error.remedy))
+        messages.report(Message("export-addresses-not-checked", cause, error.remedy, place="keyops_keys"))
         return {}
 
 

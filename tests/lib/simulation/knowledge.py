@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 from simulation import pki
-from simulation.checks import merges, secrets, tokens
+from simulation.checks import merges, secrets, staff, tokens
 from simulation.checks.transition import Transition
 from simulation.vault_facts import RECOVERABILITY
 
@@ -27,7 +27,7 @@ def record(step: Transition) -> None:
     if step.is_success_of("deliver"):
         removed = [copy.key for copy in step.before.copies if not step.after.is_on_a_host(copy.key)]
         told.with_owners.update(key.key_id for key in removed)
-    if step.is_success_of("people"):
+    if staff.has_served_everyone(step):
         _record_deliveries(step)
     if step.run.playbook == "archive" and not step.run.check_mode and not step.fault:
         _record_refusals(step)

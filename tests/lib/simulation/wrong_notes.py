@@ -206,6 +206,7 @@ BUILDERS: dict[str, Callable[[FaultyJob], _Notes]] = {
     "tainted_ca": lambda job: _about_each(job.key_ids, "signing/tainted/{}"),
     "departed_key": lambda job: _about_keys(job, "freezes/departed/{}", key_owner=job.host),
     "owner_journal": lambda job: _add_entries("freezes/owner/unfinished", job.owners, added=job.now),
+    "owner_steps": lambda job: _add_entries("freezes/owner/steps", job.owners, added=job.now),
     "owner_state": _dismiss_owners,
     "host_state": lambda job: _about_host(job, "freezes/host/{}/", state="retired", reason="wrong"),
     "agent_state": lambda job: _about_agents(job, "freezes/agent/{}/", state="lost", proof=""),

@@ -169,7 +169,7 @@ def test_mail_domains_give_nobody_new_keys_and_stop_no_departure(staff_site):
     staff_site.staff.take()
     _succeed(staff_site)
 
-    screen = _succeed(staff_site, keyops_people_domains=["example.com"]).screen
+    screen = staff_site.run(keyops_people_domains=["example.com"]).screen
     assert "Addresses left out by keyops_people_domains (1): uma@tenant.example" in screen
     assert f"Rows left out by keyops_people_domains (1): {guest.id}" in screen
     assert f"{guest.id}: no address is in" in screen
@@ -269,18 +269,6 @@ def test_a_departure_ends_the_whole_history_and_a_return_brings_new_keys(staff_s
     _succeed(staff_site, _CAREFULLY)
     (parcel,) = staff_site.take(person)
     assert not any(map(staff_site.is_revoked, staff_site.list_keys(parcel)))
-
-
-@pytest.mark.system
-def test_a_vanished_row_is_named_and_nothing_is_revoked(staff_site):
-    person = staff_site.supply()
-    person.is_listed = False
-    staff_site.staff.hire()
-
-    outcome = _succeed(staff_site)
-
-    assert person.id in outcome.screen
-    assert not staff_site.simulation.state.revoked
 
 
 @pytest.mark.system
@@ -517,18 +505,6 @@ def test_retiring_the_station_names_the_people_with_open_deliveries(staff_site, 
     assert all(name in outcome.screen for name in staff_site.list_names("pages"))
     assert f"{served.id}: " not in outcome.screen
     assert "delete people/ in the state directory" in outcome.screen
-
-
-def test_an_order_for_a_device_names_the_keys_of_other_owners_again(staff_site):
-    employee = staff_site.staff.hire()
-    host = staff_site.simulation.world.add_host("mail")
-    host.items["mail"]["request"]["subject_alt_name"] = [f"email:{employee.addresses[0]}"]
-    assert staff_site.simulation.run(Run("provision", limit=host.name)).succeeded
-
-    assert "former_owners" in staff_site.run().screen
-    staff_site.take(employee)
-    assert "former_owners" not in staff_site.run().screen
-    assert "former_owners" in staff_site.run(**staff_site.order(employee, "new_device")).screen
 
 
 @pytest.mark.system

@@ -12,7 +12,10 @@ from dataclasses import replace
 import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
+from plays import problem_ends
 from simulation import pki
+from simulation.player import playbooks
+from simulation.player.runs import Run
 from simulation.runner import Manner
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import key_notes, person_notes
@@ -61,14 +64,18 @@ def test_noted_certificate_neither_enters_the_address_book_nor_removes_one(staff
 def test_without_receipt_and_known_ca_a_certificate_is_left_out(staff_site, monkeypatch):
     staff_site.supply()
     staff_site.staff.station.install()
-    collect = ca_certificates.collect
-    monkeypatch.setattr(ca_certificates, "collect", lambda _run: [])
+    monkeypatch.setattr(ca_certificates, "_ask_issuers", lambda _run: [])  # like an issuer that supplies no root
+    roots = []
 
-    assert "not added to the address book" in staff_site.run().screen
-    assert not read_book(staff_site)
+    def run(added):
+        assert not read_book(staff_site)
+        site = staff_site.simulation.world.build_site()
+        return playbooks.play(site, Run("people", {"keyops_trusted_roots": roots, **added}))
 
-    monkeypatch.setattr(ca_certificates, "collect", collect)
-    assert staff_site.run().succeeded
+    def list_root(_problem):
+        roots.append(staff_site.simulation.world.authority.certificate_path.read_text())
+
+    problem_ends.check("address-book-lacks-certificate", run, "list its root in keyops_trusted_roots", list_root)
     assert len(read_book(staff_site)) == 2
 
 

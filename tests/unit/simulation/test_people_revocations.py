@@ -11,6 +11,7 @@ from dataclasses import replace
 from unittest.mock import Mock
 
 import pytest
+from plays import problem_ends
 from simulation import pki
 from simulation.player.runs import Run
 from simulation.steps import backups
@@ -68,7 +69,7 @@ def test_former_owners_keys_end_too_but_no_servers(staff_site, event):
 
     outcome = run(staff_site, "people", **variables)
 
-    assert outcome.succeeded, outcome.message
+    assert outcome.problems and not outcome.has_failed_task, outcome.message
     assert staff_site.is_revoked(mail)
     assert not staff_site.is_revoked(www)
     assert "not revoked, because" in outcome.screen.lower()
@@ -94,16 +95,6 @@ def test_a_repeated_order_covers_a_former_owner_who_was_named_meanwhile(staff_si
     assert run(staff_site, "people", **order).artifacts["keyops_result"]["counts"]["changed"] == 0
 
 
-def test_a_departure_names_what_it_has_not_covered(staff_site):
-    person = staff_site.supply()
-    host = staff_site.simulation.world.add_host("mail")
-    host.items["mail"]["request"]["subject_alt_name"] = [f"email:{person.addresses[0]}"]
-    assert staff_site.simulation.run(Run("provision", limit=host.name)).succeeded
-    person.left = PAST
-
-    assert "NOT covered" in staff_site.run().screen
-
-
 @pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("is_repeated", [True, False])
 def test_a_lost_device_includes_the_keys_that_a_merge_has_brought_back(staff_site, tmp_path, is_repeated):
@@ -116,7 +107,7 @@ def test_a_lost_device_includes_the_keys_that_a_merge_has_brought_back(staff_sit
     assert run(staff_site, "merge", keyops_accept_rollback="disk failure").succeeded
     staff_site.clock.advance(days=1)
     order = staff_site.order(person, "lost_device")
-    assert staff_site.run(**(order if is_repeated else {})).succeeded
+    assert not staff_site.run(**(order if is_repeated else {})).has_failed_task
     merged = run(staff_site, "merge", keyops_vault_copy=str(newer), keyops_accept_rollback="found")
     assert [problem.id for problem in merged.problems] == ["merged-keys-not-revoked"] * is_repeated
     assert (f"at once with keyops_people_lost_device={person.id}" in merged.screen) == is_repeated
@@ -142,14 +133,14 @@ def test_a_merge_names_the_order_that_it_cannot_restore(staff_site, tmp_path, ha
     assert run(staff_site, "merge", keyops_accept_rollback="disk failure").succeeded
     staff_site.clock.advance(days=1)
     if has_diverged:
-        assert staff_site.run().succeeded
+        assert not staff_site.run().has_failed_task
 
     merged = run(staff_site, "merge", keyops_vault_copy=str(newer), keyops_accept_rollback="found")
 
     assert (f"{order['keyops_reason']!r} is only in the copy" in merged.screen) == has_diverged
     assert ("Do not repeat it" in merged.screen) == has_diverged
     screen = staff_site.run().screen
-    assert ("remains after the merge, delete" in screen) == has_diverged
+    assert ("unknown-working-directory" in screen) == has_diverged
     for directory in staff_site.staff.work_directory.iterdir():
         if directory.name in screen:
             shutil.rmtree(directory)
@@ -261,6 +252,17 @@ def test_the_help_desks_expiry_and_the_pages_for_its_former_key_are_named(staff_
     assert f"former key decrypts {staff_site.staff.list_waiting('pages')[0]}" in screen
 
 
+def test_a_second_loss_bans_the_keys_that_were_taken_during_the_first_order(staff_site):
+    person = staff_site.supply()
+    assert staff_site.run(**staff_site.order(person, "lost_device")).succeeded
+    (replacement,) = staff_site.take(person)
+
+    assert staff_site.run(**staff_site.order(person, "lost_device")).succeeded
+
+    assert all(map(staff_site.is_revoked, staff_site.list_keys(replacement)))
+    assert len(staff_site.take(person)) == 1
+
+
 def test_a_finished_order_says_so_when_it_is_repeated(staff_site):
     order = staff_site.order(staff_site.supply(), "resend")
     assert "already finished" not in staff_site.run(**order).screen
@@ -317,13 +319,21 @@ def test_a_restore_names_the_people_whose_keys_the_vault_lacks(staff_site, has_k
 
     assert f"{forgotten.id}: the vault lacks keys" in screen
     assert f"{known.id}: the vault lacks keys" not in screen
-    if has_kept_certificates:
+    if not has_kept_certificates:
+        return
+    for directory in staff_site.staff.work_directory.iterdir():
+        if directory.name in screen:
+            shutil.rmtree(directory)
+
+    def report_thefts(problem):
         for path in kept.iterdir():
-            if str(path) in screen:
+            if str(path) in problem.text:
                 theft = {"keyops_compromised_certificate": str(path), "keyops_reason": "restore"}
                 assert run(staff_site, "compromise", **theft).succeeded
-        assert list_revoked(staff_site, forgotten) == [True, True]
-        assert "the vault lacks keys" not in staff_site.run().screen
+
+    printed = "keyops_compromised_certificate"
+    problem_ends.check("delivered-keys-not-in-vault", lambda added: staff_site.run(**added), printed, report_thefts)
+    assert list_revoked(staff_site, forgotten) == [True, True]
 
 
 @pytest.mark.full(except_first=1)
@@ -359,10 +369,10 @@ def test_a_restore_does_not_publish_a_lost_devices_certificates_again(staff_site
     backups.restore_vault(simulation, simulation.notes["backups"][0])
     assert simulation.run(Run("merge", {"keyops_accept_rollback": "disk failure"})).succeeded
 
-    assert staff_site.run().succeeded
+    assert not staff_site.run().has_failed_task
 
     assert not staff_site.list_names("certificates")
     assert len(staff_site.take(person)) == 1
-    assert staff_site.run().succeeded
+    assert not staff_site.run().has_failed_task
     assert len(staff_site.list_names("certificates")) == 2
     assert not staff_site.take(person)

@@ -11,6 +11,7 @@ from unittest import mock
 import pytest
 from cryptography import x509
 from issuers.mail_office import HOST, PERSON, MailOffice
+from plays import problem_ends
 from simulation import pki, staff
 from simulation.player.runs import Run
 from simulation.runner import Manner
@@ -173,8 +174,12 @@ def test_a_renewal_waits_for_an_expiring_ca_but_a_joiner_does_not(simulation, ca
     assert "anna: a certificate is due, but its renewal waits" in office.succeed("people").screen
     assert office.take_files() == 1
 
-    office.succeed("rotate", "ca1")
-    office.succeed("people")
+    office.world.clock.advance(days=10)
+
+    def renew_ca(_problem):
+        office.succeed("rotate", "ca1")
+
+    problem_ends.check("renewal-for-people-overdue", lambda added: office.play("people", **added), "Renew", renew_ca)
     assert office.take_files() == 1
 
 

@@ -180,9 +180,9 @@ ENTRIES = (
     ),
     Entry(
         "import-list-not-utf8",
-        Kind.ADVICE,
-        "An import's list is not in UTF-8",
-        "if names or passwords are wrong, save it as CSV UTF-8",
+        Kind.PROBLEM,
+        "An import's list is not UTF-8 and was read as Windows-1252, so keys may be archived for misspelt owners",
+        "Save it as CSV UTF-8",
     ),
     Entry(
         "import-list-world-readable",

@@ -12,77 +12,88 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "no-exports",
         Kind.ADVICE,
-        "`keyops_exports` is empty, so no key is delivered",
+        "`keyops_exports` is empty, so there is nothing to deliver",
     ),
     Entry(
         "export-for-leaver",
         Kind.ADVICE,
-        "An export is skipped, because its owner has left",
+        "An export is withheld, because the operator has recorded that its owner has left",
         "Remove the export, or name its recipient as key_owner",
     ),
     Entry(
         "export-against-policy",
         Kind.ADVICE,
-        "An export violates a rule that the policy does not enforce",
+        "An export is done as ordered, although it violates a rule that the policy only recommends and does not "
+        "enforce",
     ),
     Entry(
         "export-addresses-not-checked",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "The addresses in the exported certificates are not checked, because an item is invalid",
+        "Correct that item of `keyops_keys`",
     ),
     Entry(
         "export-chain-not-read",
         Kind.ADVICE,
-        "A CA's certificates cannot be read on the controller, so an export may lack its chain",
+        "One source of CA certificates cannot be read on the controller, so exports use the others. An export that "
+        "lacks one has its own message",
     ),
     Entry(
         "export-without-chain",
         Kind.ADVICE,
-        "An export lacks the certificate of a CA",
+        "An export has its keys and their certificates, and can be imported. No source knows their CA's certificate, "
+        "so it does not add that",
         "Name it in the key's option `chain`, or give it to the owner separately",
     ),
     Entry(
         "export-not-completed",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "An earlier export lacks certificates, and cannot be written again",
+        "Correct the cause that the message names",
     ),
     Entry(
         "ml-kem-in-older-profile",
         Kind.ADVICE,
-        "An ML-KEM key is exported for programs that may be unable to import it",
+        "An ML-KEM key is exported with the profile that its item asks for. The programs that need that profile may "
+        "not know ML-KEM",
         "Export their keys to a separate file",
     ),
     Entry(
         "delivered-export-changed",
         Kind.ADVICE,
-        "An export was removed or changed after its key was deleted from the host",
+        "A delivery is complete, and its file has been taken or changed since. It is not written again",
     ),
     Entry(
         "item-of-leaver-skipped",
         Kind.ADVICE,
-        "An item gets no key and no certificate, because its owner has left",
+        "An item gets no key and no certificate, because its owner's departure is recorded. If a service or a server "
+        "needs one, the run fails instead",
         "Set `state: absent` in the item, or give it another `key_owner`",
     ),
     Entry(
         "key-stays-with-leaver",
         Kind.ADVICE,
-        "An item names a new owner, but its key stays archived for a person who has left",
+        "An item names a new owner, but a key that a person had before they left stays archived for that person, as "
+        "every key does",
         "Replace the key, or remove it with `state: absent`",
     ),
     Entry(
         "items-not-decrypted",
         Kind.ADVICE,
-        "Some mails or files of a source were not decrypted",
+        "Some mails or files of a source were not decrypted. The task fails for that, unless the operator has "
+        "accepted it or set `on_failure: report`",
     ),
     Entry(
         "decryption-key-not-recovered",
         Kind.ADVICE,
-        "A requested key was not recovered, so the data was decrypted without it",
+        "A requested key was not recovered, and the data is decrypted with the others, as the operator has asked with "
+        "`on_missing_key: report`",
     ),
     Entry(
         "summary-not-in-log",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "A recovery of data is closed, but the event log has no event for its summary",
+        "Move the directory away, and decrypt the data again with a new request, which is logged",
     ),
     Entry(
         "export-without-certificate",

@@ -9,9 +9,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, TypedDict, cast
 
-from ....module_utils._base import remedies
+from ....module_utils._base import messages, remedies
 from ....module_utils._base.errors import OptionError
-from ....module_utils._base.remedies import Remedy
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._protocol._people_keys import OpenRevocations
 from ....module_utils._protocol.common import ErrorRow
 from ....module_utils._protocol.issuer_types import RevocationRow
@@ -77,6 +78,7 @@ class People(Routine[Inputs]):
 
     def proceed(self) -> None:
         self._call({})
+        self._report_unserved_orders()
         if self._requests["needs_roots"]:
             self._options["trusted_roots"] = people_roots.read_declared(self.run, self._options["trusted_roots"])
             self._call_again({})
@@ -92,6 +94,7 @@ class People(Routine[Inputs]):
             self._request_ids = [history["request_id"] for history in histories if history["request_id"]]
             self._awaited = [remedies.read(history["error"] or {}) for history in histories if history["awaits_agents"]]
             self._call_again({"history_results": histories})
+        messages.report(*map(Message.load, self._result.values["provisional"]))
 
     def build_result(self) -> PeopleResult:
         values = self._result.values
@@ -122,6 +125,14 @@ class People(Routine[Inputs]):
     @property
     def _requests(self) -> Requests:
         return self._result.values["requests"]
+
+    def _report_unserved_orders(self) -> None:
+        """Report each order that is left to a station which the play does not include."""
+        for person_id, station in self._result.values["ordering_stations"].items():
+            if station not in self.run.play.variables["ansible_play_hosts_all"]:
+                cause = f"{person_id} is in the list of {station}, which this run leaves out, so the order is not done"
+                remedy = offer(f"Repeat the order on {station}", "correct")
+                messages.report(Message("order-for-other-station", cause, remedy, place=person_id))
 
     def _ask_cas(self) -> None:
         """Obtain the certificates and the revocations that the last call has requested."""
@@ -174,7 +185,7 @@ class People(Routine[Inputs]):
         offers: list[tuple[int, Offer]] = []
         for position, issuer in self._list_issuers().items():
             own = revocation_offers.build(issuer, pending["to_revoke"], pending["to_confirm"], CESSATION, compromised)
-            offers += [(position, offer) for offer in own]
+            offers += [(position, revocation) for revocation in own]
         return revoke.ask_issuers(self.run, offers, vault={})
 
     def _list_issuers(self) -> dict[int, object]:

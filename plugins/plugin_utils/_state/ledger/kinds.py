@@ -321,6 +321,16 @@ KINDS = (
         risks.OWNER,
     ),
     Kind(
+        "owner_steps",
+        "list of departures with open steps",
+        "freezes/owner/steps<n12>",
+        "keyops-journal",
+        _OBSERVERS,
+        Damage.EMPTIES,
+        Merge.JOURNAL,
+        risks.OWNER,
+    ),
+    Kind(
         "owner_state",
         "owner",
         "freezes/owner/<id>/<n>",

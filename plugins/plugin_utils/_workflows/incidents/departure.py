@@ -22,17 +22,20 @@ from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations import spellings
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import offer
 from ....module_utils._pki.disks import locations
 from ....module_utils._protocol.incidents import IncidentOptions
 from ..._custody.owners import certified_names
 from ..._custody.owners.declared_owners import OwnedItem
-from ..._state.ledger import owner_names, owner_spellings, standing
+from ..._state.ledger import certificate_standing, owner_names, owner_spellings, standing
+from ..._state.ledger.certificate_chains import Leaf
 from ..._state.ledger.commands import format_command, format_variable
 from ..._state.ledger.entries import departures
 from ..._state.ledger.entries.owner_notes import SUCCESSOR_SUFFIX
 from ..._state.ledger.obligations import Kind
 from ..._state.ledger.owner_names import Owner
+from ..._state.ledger.unexpired_certificates import Certificate
 from ..._state.log.task_log import TaskLog
 from ..._state.vault.contract import Vault
 from ..._state.vault.suggestion import suggest
@@ -49,14 +52,14 @@ _SPARED_STEP = (
     "and run provision. To revoke its certificate, give it an item with state: absent and repeat this command."
 )
 _SPARED_BY_LIST_STEP = (
-    "To keep it, give its item another key_owner and run provision. To revoke it, give it an item with state: absent, "
+    "To keep it, give its item another key_owner and run apply. To revoke it, give it an item with state: absent, "
     "and run compromise with keyops_departed_owner"
 )
 _NOT_COVERED = "NOT covered; if this key_owner is the same person"
-_NOT_COVERED_BY_LIST = (
-    f"{_NOT_COVERED}, add it to former_owners. If it is a host or now another person's address, run compromise with "
-    "the certificate as keyops_compromised_certificate. First give its item state: absent, if it has one; otherwise "
-    "that run certifies a new key"
+_ADD_FORMER_OWNER = "If that owner is the same person, add it to their former_owners"
+_REVOKE_UNCOVERED = (
+    ". If it is a host or now another person's address, give the key's item state: absent, and run compromise with "
+    "the certificate as keyops_compromised_certificate"
 )
 _STILL_ON_HOSTS = "May still be on hosts; give each an item with state: absent, and run provision"
 
@@ -143,13 +146,39 @@ class Departure:
             (_STILL_ON_HOSTS, [copy.describe() for copy in own_copies]),
         ]
         manual_steps = self._list_manual_steps(passed_copies)
-        if former_owners is not None:
-            manual_steps += [f"{_SPARED}: {line}. {_SPARED_BY_LIST_STEP}" for line in sorted(spared.values())]
-            manual_steps += [f"{line} is {_NOT_COVERED_BY_LIST}" for line in self._list_uncovered(known, selected)]
-        elif spared:
+        if spared:
             manual_steps.append(_SPARED_STEP)
         changed = not has_left or bool(revoked.newly_revoked)
         return Outcome(changed, sections, revoked, manual_steps, selected.key_ids, own_copies)
+
+    def list_open_steps(
+        self, known: KnownKeys, hosts: Collection[str], former_owners: Collection[str]
+    ) -> list[Message]:
+        """Return a problem for each key or certificate that the departure of a listed person leaves in use."""
+        selected = owner_keys.select(known, (), self.owner, former_owners)
+        uncovered = _find_uncovered(known, selected, self.owner)
+        candidates = [*selected.certificates, *(certificate for _owner, certificate in uncovered)]
+        valid = _select_revocable(self.vault, candidates)
+        spared = {**self._spare_servers(known, selected, ()), **_spare_all_servers_and_cas(known, selected)}
+
+        steps = []
+        for key_id in sorted(spared.keys() & {certificate.key_id for certificate in valid}):
+            steps.append((f"this is {_SPARED}: {spared[key_id]}", offer(_SPARED_BY_LIST_STEP, "investigate")))
+        for owner, certificate in uncovered:
+            if certificate in valid:
+                remedy = offer(_ADD_FORMER_OWNER, "add_former_owner", person=self.owner) + _REVOKE_UNCOVERED
+                steps.append((f"a certificate of the key owner {owner} is NOT covered: {certificate.summary}", remedy))
+
+        once_owned = {key_id for key_id, owners in known.past_owners.items() if selected.owners & owners}
+        passed = remaining_copies.find(self.vault, known, once_owned - spared.keys() - selected.key_ids, set(hosts))
+        for copy in filter(_is_in_use, passed):
+            command = format_command(self.inventory, "apply", format_variable("keyops_rotate_key_ids", copy.key_id))
+            remedy = offer(f"Replace it: {command}", "replace_key", key_id=copy.key_id)
+            steps.append((f"their former key {copy.host}:{copy.location} is in use for another owner", remedy))
+        return [
+            Message("departure-needs-manual-step", f"{self.owner} has left, but {cause}", remedy, place=self.owner)
+            for cause, remedy in steps
+        ]
 
     def cancel(self) -> Outcome:
         """Record that the owner has returned, or raise OptionError if they have never left."""
@@ -263,8 +292,7 @@ class Departure:
 
     def _list_uncovered(self, known: KnownKeys, selected: OwnerKeys) -> list[str]:
         """Return a line for each certificate that may be the person's under another key owner."""
-        related = [f"{name}: {certificate.summary}" for name, certificate in owner_keys.list_related(known, selected)]
-        return related + owner_keys.list_same_address(known, selected, self.owner)
+        return [f"{name}: {certificate.summary}" for name, certificate in _find_uncovered(known, selected, self.owner)]
 
     def _list_sections(
         self,
@@ -308,6 +336,18 @@ def resolve_owner(vault: Vault, name: str, items: Sequence[OwnedItem], hosts: Co
     owner = owner_names.resolve(vault, name, is_owner, ignores_case=True)
     owner.require_unambiguous("departed_owner")
     return owner
+
+
+def _find_uncovered(known: KnownKeys, selected: OwnerKeys, owner: str) -> list[tuple[str, Certificate]]:
+    return owner_keys.list_related(known, selected) + owner_keys.list_same_address(known, selected, owner)
+
+
+def _select_revocable(vault: Vault, certificates: Sequence[Certificate]) -> list[Certificate]:
+    """Return the certificates that a CA has issued, and that are not revoked."""
+    issued = [certificate for certificate in certificates if not certificate.description["self_signed"]]
+    revoked = certificate_standing.find_directly_revoked(vault, [Leaf(certificate.der) for certificate in issued])
+    digests = {leaf.digest for leaf in revoked}
+    return [certificate for certificate in issued if certificate.digest not in digests]
 
 
 def _spare_all_servers_and_cas(known: KnownKeys, selected: OwnerKeys) -> dict[str, str]:

@@ -147,19 +147,19 @@ def _list_keys_of_other_people(known: KnownKeys, owner: str, own_names: Set[str]
     return foreign
 
 
-def list_same_address(known: KnownKeys, selected: OwnerKeys, owner: str) -> list[str]:
-    """Return a line for each personal certificate that has an address of a listed person, and is not selected."""
+def list_same_address(known: KnownKeys, selected: OwnerKeys, owner: str) -> list[tuple[str, Certificate]]:
+    """Return the unselected personal certificates with an address of a listed person, each with its key's owner."""
     person = known.people.get(owner)
     addresses = {*person.addresses, *person.former_addresses} if person else set()
     foreign = _list_keys_of_other_people(known, owner, selected.owners)
-    lines = []
+    found = []
     for certificate, names in known.unexpired:
         if certificate.key_id in foreign:
             continue
         ownership = known.latest.get(certificate.key_id)
         if ownership and addresses & names.list_people(ownership.owner) and certificate not in selected.certificates:
-            lines.append(f"{ownership.owner}: {certificate.summary}")
-    return lines
+            found.append((ownership.owner, certificate))
+    return found
 
 
 def list_related(known: KnownKeys, selected: OwnerKeys) -> list[tuple[str, Certificate]]:

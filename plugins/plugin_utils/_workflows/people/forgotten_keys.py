@@ -14,7 +14,7 @@ from collections.abc import Iterable
 
 from ....module_utils._base import messages
 from ....module_utils._base.messages import Message
-from ....module_utils._base.remedies import Remedy
+from ....module_utils._base.remedies import offer
 from ....module_utils._protocol._people_keys import Station
 from ..._state.ledger import known_keys, standing
 from ..._state.ledger.people import People
@@ -49,9 +49,10 @@ def report(run: PeopleRun) -> None:
             f"{name}: the vault lacks keys that were delivered to this person, so they cannot be recovered, and no "
             "departure revokes them"
         )
-        remedy = Remedy(
-            "If a newer copy of the vault exists, merge it. Otherwise repeat any order for a "
-            f"lost device since the backup, copy {' and '.join(paths)} from {run.host.name}, and run compromise with "
-            "each as keyops_compromised_certificate. The person must keep the keys for old mail"
+        text = "If a newer copy of the vault exists, merge it"
+        remedy = offer(text, "run", playbook="merge", keyops_vault_copy="FILE", keyops_accept_rollback="REASON") + (
+            f". Otherwise repeat any order for a lost device since the backup, copy {' and '.join(paths)} from "
+            f"{run.host.name}, and run compromise with each as keyops_compromised_certificate. The person must keep "
+            "the keys for old mail"
         )
         messages.report(Message("delivered-keys-not-in-vault", cause, remedy, place=name))

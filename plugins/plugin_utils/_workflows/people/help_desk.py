@@ -17,13 +17,13 @@ from ....module_utils._base.remedies import Remedy
 from ....module_utils._custody.sealing import agent_certificate
 from ....module_utils._pki.keys.identity import key_id_of_certificate
 from ..._ansible import controller_paths
+from ..._certificates import due_dates
 from ..._state.ledger.person import Delivery, Person
 
 _VARIABLE = "keyops_people_passwords_to"
 _PLAINTEXT_VARIABLE = "keyops_people_plaintext_pages"
 #: No path is longer. Such a value may be a pasted key, which a message must not quote.
 _MAX_PATH_LENGTH = 1024
-_EXPIRY_NOTICE = datetime.timedelta(days=30)
 
 
 def read_recipient(passwords_to: str | None, plaintext_pages: bool) -> bytes | None:
@@ -60,13 +60,17 @@ def read_page_text(value: object) -> str:
 
 
 def check_expiry(recipient: bytes, now: datetime.datetime) -> list[Message]:
-    """Return advice if the help desk's DER certificate expires soon."""
-    expiry = agent_certificate.get_validity_time(x509_loading.load_certificate(recipient), "not_valid_after")
-    if expiry - now > _EXPIRY_NOTICE:
+    """Return a message if the help desk's DER certificate is due or overdue."""
+    certificate = x509_loading.load_certificate(recipient)
+    start = agent_certificate.get_validity_time(certificate, "not_valid_before")
+    expiry = agent_certificate.get_validity_time(certificate, "not_valid_after")
+    if expiry - now > due_dates.DEFAULT_AHEAD:
         return []
     cause = (
         f"{_VARIABLE}: the help desk's certificate expires on {expiry:%Y-%m-%d}, and no file is delivered after that"
     )
+    if due_dates.compute_overdue_time(start, expiry, due_dates.DEFAULT_AHEAD) <= now:
+        return [Message("help-desk-certificate-overdue", cause, place=_VARIABLE)]
     return [Message("help-desk-certificate-expires", cause, place=_VARIABLE)]
 
 

@@ -33,6 +33,7 @@ from ..._state.ledger import (
     key_movements,
     records,
     standing,
+    write_offs,
 )
 from ..._state.ledger.owner_spellings import normalize
 from ..._state.ledger.people import Concerned
@@ -147,12 +148,16 @@ class Histories:
             for key in keys
             if normalize(key.key_owner) not in owners
         }
-        causes.update(dict.fromkeys(freeze_standing.find_frozen(vault, key_ids), "it is frozen"))
+        frozen = set(freeze_standing.find_frozen(vault, key_ids))
+        written_off = write_offs.read(vault, records.read_valid(vault, frozen)) if frozen else ()
+        causes.update(dict.fromkeys(written_off, "it is frozen and written off"))
         causes.update(dict.fromkeys(destroyed_archives.find_marked(vault, key_ids), "its agents have destroyed it"))
         for key_id, cause in sorted(causes.items()):
             text = f"{person.id}: the history leaves out key {key_id}, because {cause}"
             messages.report(Message("history-omits-unavailable-key", text, place=person.id, key_id=key_id))
-        return [key for key in keys if key.key_id not in causes]
+        for key_id in sorted(frozen - causes.keys()):
+            messages.report(_explain_frozen_key(person, key_id))
+        return [key for key in keys if key.key_id not in causes and key.key_id not in frozen]
 
     def _locate(self, delivery: Delivery, key: DeliveredKey, suffix: str = "key") -> str:
         """Return the path to which key_recovery writes a key, or its certificates."""
@@ -230,6 +235,16 @@ class Histories:
         banned = standing.find_banned(vault, key_ids)
         keys = tuple(replace(key, was_banned=key.key_id in banned) for key in delivery.keys)
         return Parcel(person.normalized_id, replace(delivery, keys=keys), packed)
+
+
+def _explain_frozen_key(person: Person, key_id: str) -> Message:
+    cause = f"{person.id}: the history leaves out key {key_id}, because it is frozen"
+    remedy = (
+        "If the freeze is wrong, have "
+        + freeze_standing.offer_unfreezing(key_id)
+        + ", and repeat this order. If it has finished by then, order keyops_people_add_device"
+    )
+    return Message("history-omits-frozen-key", cause, remedy, place=person.id, key_id=key_id)
 
 
 def _list_predecessors(person: Person, delivery: Delivery, revisions: Sequence[Record]) -> list[str]:

@@ -6,13 +6,14 @@
 
 from __future__ import annotations
 
+import posixpath
 from collections.abc import Sequence
 from dataclasses import replace
 
 from ....module_utils._base import messages
 from ....module_utils._base.formats.names import join_first
 from ....module_utils._base.messages import Message
-from ....module_utils._base.remedies import Remedy
+from ....module_utils._base.remedies import Remedy, offer_each
 from ....module_utils._protocol import _people_keys as protocol
 from ..._lifecycle.removal import people_evidence
 from ..._lifecycle.removal.derived_removals import DerivedRemoval
@@ -153,4 +154,10 @@ def _report_unknown_work(run: PeopleRun) -> None:
     if unknown and not run.observed.people.newer:  # such a note may have these deliveries
         directory = run.observed.station["work_directory"]
         cause = f"the vault knows no delivery for {join_first(unknown, _MAX_NAMED_DIRECTORIES)} in {directory}"
-        messages.report(Message("unknown-working-directory", cause, place=directory))
+        text = "Otherwise, or if this remains after the merge, delete these directories"
+        remedy = (
+            "If the vault was restored from a backup, merge the newer copy. "
+            + offer_each(text, "remove_work", [{"path": posixpath.join(directory, token)} for token in unknown])
+            + ", and the files and pages that this run does not count"
+        )
+        messages.report(Message("unknown-working-directory", cause, remedy, place=directory))

@@ -16,6 +16,7 @@ from ....module_utils._base.errors import StateError
 from ....module_utils._base.formats import canonical, times
 from ....module_utils._base.formats.names import join_first
 from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import offer
 from ....module_utils._protocol import _people_keys as protocol
 from ..._ansible import run_files
 from ..._ansible.host_reply import explain_malformed_reply
@@ -28,6 +29,7 @@ from ..._state.ledger.person import FOR_DEVICES, Cause, Order
 from ..._state.vault.contract import Vault
 from ..incidents.owner_keys import KnownKeys
 from . import (
+    delivery_plans,
     file_names,
     forgotten_keys,
     key_entries,
@@ -103,6 +105,7 @@ def observe(
         _find_origins(host, station, expected),
         forgotten_keys=forgotten_keys.find(host.required_vault, station, people, wanted.staff.rows),
         is_station_known=inspected is not None,
+        unknown_stations=_find_unknown_stations(host, people),
     )
 
 
@@ -162,7 +165,7 @@ def add_earlier_keys(host: ManagedHost, observed: Observed, wanted: Wanted) -> O
     for person_id, kind in wanted.orders.items():
         if kind is not Cause.LOST_DEVICE:
             continue
-        person = everyone.get(person_id)
+        person = delivery_plans.observe(everyone[person_id], observed) if person_id in everyone else None
         affected[person_id] = rows.get(person_id) or everyone[person_id]
         repeated[person_id] = orders.find_repeated(person, kind, wanted.reason, observed.now) if person else None
     if not affected:
@@ -171,12 +174,10 @@ def add_earlier_keys(host: ManagedHost, observed: Observed, wanted: Wanted) -> O
     known = KnownKeys(host.required_vault, host.all_names, Concerned(list(affected.values()), everyone))
     earlier = {}
     for person_id, owner in affected.items():
-        key_ids = own_keys.select_earlier(known, owner.id, owner.former_owners)
         order = repeated[person_id]
-        if order:  # a later key cannot have been on that device
-            key_ids = {key_id for key_id in key_ids if known.latest[key_id].created < order.created}
-            key_ids -= standing.find_banned(host.vault, key_ids)
-        earlier[person_id] = key_ids
+        earlier[person_id] = own_keys.select_earlier(
+            known, host.required_vault, owner, order.created if order else None
+        )
     return replace(observed, earlier_keys=earlier)
 
 
@@ -198,12 +199,17 @@ def _find_other_stations(host: ManagedHost, people: People) -> set[str]:
     return others - standing.find_out_of_service(host.required_vault, others)
 
 
+def _find_unknown_stations(host: ManagedHost, people: People) -> set[str]:
+    absent = {person.station for person in people.by_id.values()}.difference(host.all_names, [host.name, ""])
+    return absent - standing.find_out_of_service(host.required_vault, absent) if absent else set()
+
+
 def add_archived_keys(
     host: ManagedHost, observed: Observed, wanted: Wanted, entries: Sequence[key_entries.KeyEntry]
 ) -> Observed:
     """Add the keys that new and changed rows already have. Valid ones count as current for these ``entries``.
 
-    For these rows, and for people who get a new device, warn of the keys that only have their address.
+    For these rows, and for people who get a new device, report the keys that only have their address.
     """
     rows = wanted.staff.rows
     rows_to_compare = []
@@ -222,7 +228,7 @@ def add_archived_keys(
     archived = ArchivedKeys(
         host.required_vault, concerned, {*observed.people.by_id, *(row.normalized_id for row in rows)}
     )
-    _report_other_owners(archived, rows_to_compare)
+    _report_other_owners(archived, rows_to_compare, wanted)
     if not new_rows:
         return observed
 
@@ -232,12 +238,23 @@ def add_archived_keys(
     return replace(observed, owners_with_keys=archived.owners, adoptable=adoptable)
 
 
-def _report_other_owners(archived: ArchivedKeys, rows: Sequence[Row]) -> None:
-    """Warn if keys with the addresses of these rows are archived for other owners."""
-    matches = [f"{row.id} ({', '.join(owners)})" for row in rows if (owners := archived.list_other_owners(row))]
+def _report_other_owners(archived: ArchivedKeys, rows: Sequence[Row], wanted: Wanted) -> None:
+    """Report the keys with the addresses of these rows that are archived for other owners."""
+    matches = []
+    for row in rows:
+        owners = ", ".join(archived.list_other_owners(row))
+        if owners and wanted.orders.get(row.normalized_id) in FOR_DEVICES:
+            cause = f"{row.id}: the order leaves out keys with their address, because these are archived for {owners}"
+            text = "If that owner is the same person, add it to their former_owners"
+            remedy = offer(text, "add_former_owner", person=row.id) + (
+                ", and repeat the order. If the old keys are already delivered, order keyops_people_add_device too"
+            )
+            messages.report(Message("order-omits-other-owners", cause, remedy, place=row.id))
+        elif owners:
+            matches.append(f"{row.id} ({owners})")
     if matches:
         cause = (
-            "keys with the addresses of these people are archived for other owners, so a new device does not get them: "
+            "keys with the addresses of these people are archived for other owners, and stay with those: "
             f"{join_first(matches, _MAX_NAMED_PEOPLE)}"
         )
         messages.report(Message("keys-of-other-owners", cause))

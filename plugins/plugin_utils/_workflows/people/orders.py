@@ -17,7 +17,7 @@ from ....module_utils._base.remedies import Remedy, offer
 from ..._state.ledger.history_requests import REQUEST_LIFETIME
 from ..._state.ledger.owner_spellings import normalize
 from ..._state.ledger.people import People
-from ..._state.ledger.person import CESSATION, FOR_DEVICES, KEY_COMPROMISE, Cause, Order, Person, Revocation
+from ..._state.ledger.person import CESSATION, FOR_DEVICES, KEY_COMPROMISE, Cause, Order, Person, Revocation, Stage
 from ..._state.vault.suggestion import suggest
 from . import delivery_plans, row_changes
 from .plan_inputs import Observed
@@ -88,7 +88,10 @@ def _select(name: str, ids_by_name: Mapping[str, set[str]], variable: str) -> st
 
 
 def find_repeated(person: Person, kind: Cause, reason: str, now: datetime.datetime) -> Order | None:
-    """Return the earlier order that this one repeats: it has the same reason, or is recent and unfinished."""
+    """Return the earlier order that this one repeats. ``person`` has what the run has observed on the station.
+
+    That order has the same reason. Or it is recent and unfinished, and no device can have its new keys yet.
+    """
     for order in person.orders:
         if (order.kind, order.reason) == (kind, reason):
             return order
@@ -96,7 +99,19 @@ def find_repeated(person: Person, kind: Cause, reason: str, now: datetime.dateti
         return None
     last = person.orders[-1]
     is_unfinished = any(delivery.is_in_progress for delivery in person.deliveries)
-    return last if is_unfinished and now - times.parse(last.created) < REQUEST_LIFETIME else None
+    is_recent = now - times.parse(last.created) < REQUEST_LIFETIME
+    return last if is_unfinished and is_recent and not _has_taken_keys(person, last) else None
+
+
+def _has_taken_keys(person: Person, last: Order) -> bool:
+    """Return whether a file with new keys has left the station since the person's last order."""
+    first_number = last.first_delivery if last.kind is Cause.ADD_DEVICE else person.current_from
+    for delivery in person.deliveries:
+        is_partly_taken = delivery.stage is Stage.READY and not set(delivery.files).issubset(delivery.waiting)
+        is_taken = delivery.stage is Stage.TAKEN or (is_partly_taken and not delivery.is_withdrawn)
+        if delivery.number >= first_number and delivery.has_new_keys and is_taken:
+            return True
+    return False
 
 
 def explain_repetition(

@@ -90,11 +90,14 @@ class PeopleRun:
 
     def save(self, people: Iterable[Person]) -> None:
         """Store the states that have changed, except in check mode. Each must derive from that in ``people``."""
-        changed = [person for person in people if person != self.people[person.normalized_id]]
-        if changed and not self.host.check_mode:
-            changed = person_notes.add(self.vault, changed)
-        self.people.update({person.normalized_id: person for person in changed})
-        self.changed |= bool(changed)
+        self.store([person for person in people if person != self.people[person.normalized_id]])
+
+    def store(self, people: Sequence[Person]) -> None:
+        """Store a new note for each of these states, except in check mode."""
+        if people and not self.host.check_mode:
+            people = person_notes.add(self.vault, people)
+        self.people.update({person.normalized_id: person for person in people})
+        self.changed |= bool(people)
 
     def has_left(self, person: Person) -> bool:
         """Return whether the list or the playbook compromise has recorded a person's departure."""

@@ -70,6 +70,7 @@ class Observed:
         earlier_keys: By the normalized ID of each person who has lost a device, the keys that their note lacks.
         forgotten_keys: By normalized ID, the keys that the station has delivered, and that the vault lacks.
         is_station_known: False if the station could not be inspected. ``station`` is then empty, and shows nothing.
+        unknown_stations: Those that are neither retired nor in the inventory, which may be only a part of the fleet.
     """
 
     now: datetime.datetime
@@ -87,6 +88,7 @@ class Observed:
     earlier_keys: Mapping[str, Collection[str]] = field(default_factory=dict)
     forgotten_keys: Mapping[str, Collection[str]] = field(default_factory=dict)
     is_station_known: bool = True
+    unknown_stations: Collection[str] = ()
 
     @property
     def timestamp(self) -> str:

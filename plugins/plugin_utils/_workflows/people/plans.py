@@ -22,13 +22,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from ....module_utils._base import remedies
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats import clocks
 from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import Remedy, offer
 from ..._ansible.failures import Failure
-from ..._state.ledger.commands import format_assignment, format_option
+from ..._state.ledger.commands import format_option
 from ..._state.ledger.owner_spellings import normalize
 from ..._state.ledger.person import CESSATION, Cause, Person, Revocation, Stage
 from . import delivery_plans, file_names, identities, logins, orders, row_changes
@@ -50,6 +49,7 @@ class PersonPlan:
         is_served: Whether the person gets deliveries.
         problem: Why the operator's order cannot be carried out.
         former_upns: Those with which the person's certificates still log in.
+        ordering_station: The other station to which the operator's order is left, or empty.
     """
 
     before: Person
@@ -59,6 +59,7 @@ class PersonPlan:
     problem: OptionError | None = None
     advice: tuple[Message, ...] = ()
     former_upns: frozenset[str] = frozenset()
+    ordering_station: str = ""
 
     @property
     def ends_keys(self) -> bool:
@@ -74,7 +75,7 @@ class Plan:
         people: By normalized ID, all people whom this station serves or has served.
         rows: By normalized ID, the rows that have no mistake.
         mistakes: By the ID as it is written, or by any other label, what the operator must correct.
-        vanished: The IDs of the people who have not left, and have no row.
+        vanished: The IDs of the people who need a row, and have none.
         changes: By normalized ID, what each readable row means.
     """
 
@@ -114,9 +115,22 @@ def plan(wanted: Wanted, observed: Observed) -> Plan:
                     changes[person_id] = RowChange(Kind.REFUSED, rows.pop(person_id))
                 continue
             plans[person_id] = _plan_person(person, row, person_id in listed, wanted, observed)
-        if person_id not in listed and person_id not in observed.people.departed and not is_of_other_station:
+        if person_id not in listed and person_id in plans and needs_row(plans[person_id].after, observed):
             vanished.append(person.id)
     return Plan(plans, rows, mistakes, sorted(vanished) if wanted.can_deliver else (), changes)
+
+
+def needs_row(person: Person, observed: Observed) -> bool:
+    """Return whether a person of this station has not left, and has a certificate that nothing is about to end."""
+    if person.normalized_id in observed.people.departed:
+        return False
+    if person.station in observed.other_stations or person.station in observed.unknown_stations:
+        return False
+    ended = observed.people.revoked.union(revocation.key_id for revocation in person.revocations)
+    for delivery in person.deliveries:
+        if any(key.not_after > observed.timestamp and key.key_id not in ended for key in delivery.keys):
+            return True
+    return False
 
 
 def _explain_newer_note(path: str) -> Failure:
@@ -195,18 +209,18 @@ def _plan_person(before: Person, row: Row | None, is_listed: bool, wanted: Wante
         advice.append(Message("departed-person-listed", cause, place=person.id))
 
     problem = None
+    ordering_station = ""
     kind = wanted.orders.get(person.normalized_id)
     if kind:  # 3
         repeated = orders.find_repeated(person, kind, wanted.reason, observed.now)
         if repeated:
-            advice += _check_other_reason(person, repeated.reason, kind, wanted)
+            advice += _check_other_reason(person, repeated.reason, wanted)
             person = orders.repeat(person, observed)
         elif is_served or kind is Cause.LOST_DEVICE:
             advice += _check_unreadable_mail(before, kind)
             person = orders.apply(person, kind, wanted.reason, observed, is_served=not has_left)
         elif not (is_listed or has_left) and person.station in observed.other_stations:
-            cause = f"{person.id} is not in this station's list, so the order is left to {person.station}"
-            advice.append(Message("order-for-other-station", cause, place=person.id))
+            ordering_station = person.station
         else:
             cause = "has left" if has_left else "has no valid row"
             problem = OptionError(f"this person {cause}, and so gets no keys", offer("correct the list", "correct"))
@@ -232,7 +246,7 @@ def _plan_person(before: Person, row: Row | None, is_listed: bool, wanted: Wante
     if person != before:
         person = delivery_plans.date_withdrawn_histories(before, person, observed)
         person = delivery_plans.drop_finished(person, observed)
-    return PersonPlan(before, person, row, is_served, problem, tuple(advice), former_upns)
+    return PersonPlan(before, person, row, is_served, problem, tuple(advice), former_upns, ordering_station)
 
 
 def _end_former_logins(person: Person, wanted: Wanted, observed: Observed) -> tuple[Person, frozenset[str]]:
@@ -252,7 +266,7 @@ def _may_end_keys(person: Person, row: Row | None, wanted: Wanted, observed: Obs
 def _apply_row(person: Person, row: Row, wanted: Wanted, observed: Observed) -> Person:
     earlier = dict.fromkeys([*person.former_addresses, *person.addresses])
     has_left = identities.has_left(row, observed.now.date())
-    is_moving = person.station not in observed.other_stations or _was_last_served_here(person, observed)
+    is_moving = _is_moving_here(person, observed) or person.normalized_id in wanted.confirmed_rows
     return replace(
         person,
         name=row.name,
@@ -268,8 +282,14 @@ def _apply_row(person: Person, row: Row, wanted: Wanted, observed: Observed) -> 
     )
 
 
-def _was_last_served_here(person: Person, observed: Observed) -> bool:
-    return bool(person.deliveries) and person.deliveries[-1].station == observed.host
+def _is_moving_here(person: Person, observed: Observed) -> bool:
+    """Return whether a listed person becomes this station's.
+
+    Only the station of their last delivery gives them up. So two lists that both have them do not alternate.
+    """
+    if person.station not in observed.other_stations:
+        return True
+    return bool(person.deliveries) and person.deliveries[-1].station == person.station
 
 
 def _check_foreign_paths(person: Person) -> list[Message]:
@@ -310,14 +330,12 @@ def _check_unreadable_mail(person: Person, kind: Cause) -> list[Message]:
     return [Message("undelivered-key-was-published", cause, place=person.id)]
 
 
-def _check_other_reason(person: Person, earlier_reason: str, kind: Cause, wanted: Wanted) -> list[Message]:
-    """Return advice if an order continues one with another reason, since the operator may mean a second device."""
+def _check_other_reason(person: Person, earlier_reason: str, wanted: Wanted) -> list[Message]:
+    """Return advice if an order continues one with another reason."""
     if earlier_reason == wanted.reason:
         return []
-    cause = f"{person.id}: this run continues the unfinished order with the reason {earlier_reason!r}"
-    key_ids = [key.key_id for _delivery, key in person.find_current().values()]
-    remedy = remedies.NONE
-    if kind is Cause.LOST_DEVICE and key_ids:
-        assignment = format_assignment("keyops_compromised_keys", key_ids)
-        remedy = Remedy(f"If the new keys are lost too, run compromise with {assignment}")
-    return [Message("unfinished-order-continued", cause, remedy, place=person.id)]
+    cause = (
+        f"{person.id}: this run continues the unfinished order with the reason {earlier_reason!r}, since none of its "
+        "new keys has left the station"
+    )
+    return [Message("unfinished-order-continued", cause, place=person.id)]

@@ -310,8 +310,8 @@ def _explain_mixed_upn() -> OptionError:
     )
 
 
-def list_advice(changes: Collection[RowChange]) -> list[Message]:
-    """Return the advice about rows that are applied."""
+def list_messages(changes: Collection[RowChange]) -> list[Message]:
+    """Return the messages about rows that are applied."""
     advice = [message for change in changes for message in change.advice]
     away = [change.row.id for change in changes if change.kind is Kind.STAYS_AWAY and not change.row.is_cut_off]
     if away:
@@ -319,7 +319,7 @@ def list_advice(changes: Collection[RowChange]) -> list[Message]:
             "the list has no column for departures, so nobody leaves, and those who have left do not return: "
             f"{join_first(away, _MAX_NAMED_PEOPLE)}"
         )
-        advice.append(Message("list-without-departures", cause))
+        advice.append(Message("list-without-departures", cause, place="keyops_people"))
     return advice
 
 

@@ -10,6 +10,8 @@ one has left undone.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from ....module_utils._base import messages
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.messages import Message
@@ -23,7 +25,7 @@ from ..._state.ledger.person import CESSATION, KEY_COMPROMISE, Cause, Person, Re
 from ..incidents.departure import Departure
 from ..incidents.owner_keys import KnownKeys
 from ..incidents.remaining_copies import Copy
-from . import summary
+from . import damaged_notes, summary
 from .own_keys import SelectedKeys
 from .people_run import PeopleRun
 from .plans import PersonPlan
@@ -42,6 +44,7 @@ def apply(run: PeopleRun) -> None:
         selected = SelectedKeys(run, people)
         people = [selected.drop_foreign(person) for person in people]
     run.save(people)
+    damaged_notes.report_or_supersede(run)
     for person in run.people.values():
         _ban_lost_keys(run, person)
     _record_departures(run)
@@ -84,12 +87,34 @@ def _ban_lost_keys(run: PeopleRun, person: Person) -> None:
 
 def _record_departures(run: PeopleRun) -> None:
     """Record the departures that the vault lacks, and add their certificates to those that are to be revoked."""
-    leavers = [planned.after for planned in run.plan.people.values() if planned.row and planned.after.left]
+    leavers = [person for person in run.people.values() if person.left]
     if not leavers:
         return
+    to_record = _select_unrecorded(run, [person for person in leavers if run.plan.people[person.normalized_id].row])
+    with_steps = set(departures.list_with_open_steps(run.vault))
+    to_examine = [person for person in leavers if person in to_record or person.normalized_id in with_steps]
+    if not to_examine:
+        return
+
+    stored = {person_id: person for person_id, person in run.everyone.items() if person.revision}
+    known = KnownKeys(run.vault, run.host.all_names, Concerned(to_examine, stored))
+    for person in to_examine:
+        departure = _build_departure(run, person, f"the list has the date {person.left}")
+        steps = departure.list_open_steps(known, run.host.all_names, person.former_owners)
+        messages.report(*steps)
+        if run.host.check_mode:
+            continue
+        if bool(steps) != (person.normalized_id in with_steps):  # first, since a recorded departure is not read again
+            departures.set_open_steps(run.vault, person.id, bool(steps))
+        if person in to_record:
+            _record_departure(run, person, departure, known)
+
+
+def _select_unrecorded(run: PeopleRun, leavers: Sequence[Person]) -> list[Person]:
+    """Return the leavers whose departure or whose certificates the vault lacks, and add them to the summary."""
     unfinished = set(departures.list_unfinished(run.vault))
     to_record = []
-    for person in (run.people[leaver.normalized_id] for leaver in leavers):
+    for person in leavers:
         is_new = person.normalized_id not in run.observed.people.departed
         is_selected = any(revocation.digest for revocation in person.revocations)
         if _has_longer_history(run.plan.people[person.normalized_id]):
@@ -99,17 +124,11 @@ def _record_departures(run: PeopleRun) -> None:
         run.changed = True
         if is_new:
             run.record_event("Left", [person.id])
-        if not run.host.check_mode:
-            to_record.append(person)
-        elif any(key.not_after > run.observed.timestamp for _delivery, key in person.find_taken().values()):
+        to_record.append(person)
+        has_certificate = any(key.not_after > run.observed.timestamp for _delivery, key in person.find_taken().values())
+        if run.host.check_mode and has_certificate:
             run.record_event(summary.REVOKED, [person.id])
-    if not to_record:
-        return
-
-    stored = {person_id: person for person_id, person in run.everyone.items() if person.revision}
-    known = KnownKeys(run.vault, run.host.all_names, Concerned(to_record, stored))
-    for person in to_record:
-        _record_departure(run, person, known)
+    return to_record
 
 
 def _is_in_work_directory(run: PeopleRun, copy: Copy, known: KnownKeys) -> bool:
@@ -123,20 +142,17 @@ def _is_in_work_directory(run: PeopleRun, copy: Copy, known: KnownKeys) -> bool:
     return in_deliveries >= known.movements[copy.host].recovered_copies[copy.key_id]
 
 
-def _record_departure(run: PeopleRun, person: Person, known: KnownKeys) -> None:
-    departure = _build_departure(run, person, f"the list has the date {person.left}")
+def _record_departure(run: PeopleRun, person: Person, departure: Departure, known: KnownKeys) -> None:
     try:
         outcome = departure.record((), run.host.all_names, known, person.former_owners)
     except OptionError as error:
         run.record_problem(person.id, error.build_row())
         return
 
-    for step in outcome.manual_steps:
-        messages.report(Message("departure-needs-manual-step", f"{person.id} has left", Remedy() + step, person.id))
     for copy in outcome.copies:
         if not _is_in_work_directory(run, copy, known):
             cause = f"{person.id} has left, but {copy.describe()} may still exist"
-            remedy = Remedy("Give it an item with state: absent, and run provision")
+            remedy = Remedy("Give it an item with state: absent, and run apply")
             messages.report(Message("copy-of-leaver-remains", cause, remedy, place=person.id, key_id=copy.key_id))
     texts = [*outcome.revoked.to_revoke, *outcome.revoked.to_confirm]
     certificates = unexpired_certificates.parse_unexpired(map(revocation_outcomes.read_leaf, texts))

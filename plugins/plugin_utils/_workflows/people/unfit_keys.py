@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from functools import partial
 
 from ....module_utils._base import messages
 from ....module_utils._base.errors import CertificateRefused
@@ -28,7 +29,7 @@ from ..._state.ledger.archive_defects import ArchiveDefect
 from ..._state.ledger.entries import entry_issuers
 from ..._state.ledger.entries.entry_issuers import EntryIssuer
 from ..._state.ledger.unexpired_certificates import Certificate
-from . import delivery_plans
+from . import delivery_plans, shared_problems
 from .people_run import PeopleRun, Settings
 from .plan_inputs import Observed
 
@@ -64,14 +65,13 @@ def _find_signing_certificates(host: ManagedHost, observed: Observed) -> list[Ce
 
 
 def respond(run: PeopleRun) -> None:
-    """Freeze the archived keys that can sign, record the issuers for the status, and report on the plan."""
+    """Freeze the archived keys that can sign, record the issuers for the status, and stop refused deliveries."""
     host = run.host
     signing_certificates.raise_alarms(host.required_vault, host.log, run.observed.signing_certificates)
     messages.report(*signing_certificates.describe_unrevoked(host.required_vault, run.observed.signing_certificates))
     if not host.check_mode:
         entry_issuers.record(host.required_vault, host.name, run.observed.facts.issuers)
     _stop_refused_deliveries(run)
-    _report_waiting_renewals(run)
 
 
 def _stop_refused_deliveries(run: PeopleRun) -> None:
@@ -83,15 +83,23 @@ def _stop_refused_deliveries(run: PeopleRun) -> None:
             run.record_problem(person.id, error.build_row())
 
 
-def _report_waiting_renewals(run: PeopleRun) -> None:
-    people_by_cause: dict[tuple[str, Remedy], set[str]] = {}
+def report_waiting_renewals(run: PeopleRun) -> None:
+    """Report the due certificates whose renewal would not help: as advice, and as a problem once they are overdue."""
+    people_by_cause: dict[tuple[str, Remedy, bool], set[str]] = {}
     for person_id, reason in _list_remaining(run, Check.EXPIRY):
         if reason.futility:
-            people_by_cause.setdefault((reason.futility, reason.remedy), set()).add(person_id)
-    for (cause, remedy), person_ids in people_by_cause.items():
-        names = join_first(sorted(person_ids), _MAX_NAMED_PEOPLE)
-        text = f"{names}: a certificate is due, but its renewal waits. {cause}"
-        messages.report(Message("renewal-for-people-waits", text, remedy, place=names))
+            people_by_cause.setdefault((reason.futility, reason.remedy, reason.is_overdue), set()).add(person_id)
+    for (cause, remedy, is_overdue), person_ids in people_by_cause.items():
+        if is_overdue:
+            shared_problems.report(sorted(person_ids), partial(_describe_overdue, cause, remedy))
+        else:
+            names = join_first(sorted(person_ids), _MAX_NAMED_PEOPLE)
+            text = f"{names}: a certificate is due, but its renewal waits. {cause}"
+            messages.report(Message("renewal-for-people-waits", text, remedy, place=names))
+
+
+def _describe_overdue(futility: str, remedy: Remedy, _person_id: str) -> Message:
+    return Message("renewal-for-people-overdue", f"a certificate is overdue, but its renewal waits. {futility}", remedy)
 
 
 def describe_cas(observed: Observed) -> dict[str, str]:

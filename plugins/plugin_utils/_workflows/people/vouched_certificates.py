@@ -11,31 +11,29 @@ signature under an issuer's CA or a trusted root.
 from __future__ import annotations
 
 import itertools
-from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 
 from ....module_utils._base import messages
 from ....module_utils._base.formats.names import join_first
 from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import offer
 from ....module_utils._lifecycle.people import root_paths
 from ....module_utils._pki.keys import pem
 from ..._certificates import email_addresses
 from ..._state.ledger import delivered_certificates, records, unexpired_certificates
+from ..._state.ledger.commands import format_option
 from ..._state.ledger.person import DeliveredKey, Person
 from ..._state.ledger.unexpired_certificates import Certificate
-from . import ca_certificates, file_names
+from . import ca_certificates, file_names, shared_problems
 from .people_run import PeopleRun
 
 _MAX_NAMED_FILES = 10
-_NOT_LISTED = Message(
-    "certificate-without-valid-row",
+_NOT_LISTED = (
     "not added to the address book, because the station has no receipt, and the person has no valid row with an "
-    "address of that certificate",
+    "address of that certificate"
 )
-_NOT_VOUCHED = Message(
-    "certificate-not-vouched-for",
-    "not added to the address book, because no receipt, issuer or trusted root vouches for that certificate",
-)
+_NOT_VOUCHED = "no receipt, issuer or trusted root vouches for it"
 _FORMER_STAYS = "The former certificate stays published, so colleagues still use it"
 
 
@@ -58,7 +56,7 @@ class Candidate:
 
 
 def read(run: PeopleRun, candidates: Mapping[str, Candidate]) -> dict[str, str]:
-    """Return the PEM certificates that may be published, under the same names. Warnings name the others."""
+    """Return the PEM certificates that may be published, under the same names. Messages name the others."""
     if not candidates:
         return {}
     certificates = _read_from_vault(run, candidates)
@@ -73,10 +71,13 @@ def read(run: PeopleRun, candidates: Mapping[str, Candidate]) -> dict[str, str]:
             to_verify[name] = certificate
         else:
             unlisted.append(name)
-    _report_omission(candidates, unlisted, _NOT_LISTED)
+    _report_unlisted(candidates, unlisted)
     if to_verify:
         issued = _select_issued(run, to_verify)
-        _report_omission(candidates, [name for name in to_verify if name not in issued], _NOT_VOUCHED)
+        unvouched = [candidates[name] for name in to_verify if name not in issued]
+        _report_omission(
+            unvouched, _NOT_VOUCHED, "If you trust its CA, list its root in keyops_trusted_roots. Otherwise "
+        )
         accepted += issued
     return {name: pem.write("CERTIFICATE", certificates[name].der).decode() for name in accepted}
 
@@ -92,9 +93,9 @@ def _read_from_vault(run: PeopleRun, candidates: Mapping[str, Candidate]) -> dic
         certificate = by_digest.get(candidate.key.digest)
         if certificate and certificate.key_id == candidate.key.key_id:
             found[name] = certificate
-        elif run.observed.clocks_agree:
-            cause = f"{name} is missing from the address book, because the vault lacks that certificate"
-            messages.report(Message("address-book-lacks-certificate", cause, place=name))
+    if run.observed.clocks_agree:
+        missing = [candidate for name, candidate in candidates.items() if name not in found]
+        _report_omission(missing, "the vault lacks it", "To replace it, ")
     return found
 
 
@@ -111,8 +112,20 @@ def _select_issued(run: PeopleRun, certificates: Mapping[str, Certificate]) -> l
     return issued
 
 
-def _report_omission(candidates: Mapping[str, Candidate], names: list[str], message: Message) -> None:
-    for keeps_former, cause in ((True, f"{message.cause}. {_FORMER_STAYS}"), (False, message.cause)):
+def _report_unlisted(candidates: Mapping[str, Candidate], names: list[str]) -> None:
+    for keeps_former, cause in ((True, f"{_NOT_LISTED}. {_FORMER_STAYS}"), (False, _NOT_LISTED)):
         listed = join_first([name for name in names if candidates[name].keeps_former == keeps_former], _MAX_NAMED_FILES)
         if listed:
-            messages.report(replace(message, cause=f"{listed}: {cause}", place=listed))
+            messages.report(Message("certificate-without-valid-row", f"{listed}: {cause}", place=listed))
+
+
+def _report_omission(candidates: Sequence[Candidate], reason: str, remedy_start: str) -> None:
+    """Report the people whose current certificate the address book lacks."""
+
+    def describe(person_id: str) -> Message:
+        text = f"repeat this with {format_option('keyops_people_resend', person_id)} and keyops_reason"
+        remedy = remedy_start + offer(text, "resend", person=person_id)
+        cause = f"a certificate was not added to the address book, because {reason}"
+        return Message("address-book-lacks-certificate", cause, remedy)
+
+    shared_problems.report(sorted({candidate.person.id for candidate in candidates}), describe)

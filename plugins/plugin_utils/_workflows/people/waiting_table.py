@@ -21,10 +21,11 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TypedDict
 
-from ....module_utils._base import messages, remedies
+from ....module_utils._base import messages
 from ....module_utils._base.formats import canonical, csv_tables
 from ....module_utils._base.formats.names import escape_controls, join_first
 from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import offer
 from ....module_utils._protocol import _people_keys as protocol
 from ..._state.ledger.person import Delivery, Person
 from .people_run import PeopleRun
@@ -59,7 +60,8 @@ def update(run: PeopleRun) -> None:
     outdated = {name: text for name, text in texts.items() if digests.get(name) != canonical.hash_bytes(text.encode())}
     for name, error in run.change_station(protocol.ChangeRequest(tables=outdated)).items():
         cause = f"{name} was not written, so do not send files by it: {error['message']}"
-        messages.report(Message("waiting-table-not-written", cause, remedies.read(error), place=name))
+        remedy = offer("Let the run write that file, and run this again", "correct")
+        messages.report(Message("waiting-table-not-written", cause, remedy, place=name))
 
 
 def list_rows(

@@ -87,6 +87,7 @@ ALL = (
     staff.check_station_keeps_no_keys,
     staff.check_everyone_has_keys,
     staff.check_ended_keys_are_revoked,
+    staff.check_vanished_rows_fail,
     staff.check_revocations_have_a_cause,
     staff.check_address_book,
     staff.check_letters_are_needed,

@@ -13,12 +13,13 @@ from cryptography import x509
 from simulation.checks import deliveries
 from simulation.checks.mesh_revocations import can_sign
 from simulation.checks.mesh_views import find_error, has_new_trust_files, list_keys, read_crls
+from simulation.checks.staff import has_served_everyone
 from simulation.checks.transition import Transition, require
 
 
 def check_crls_are_current(step: Transition) -> Iterator[str]:
     """Require that ``people`` leaves an unexpired CRL at each CA that a person needs, and that can sign one."""
-    if not step.is_success_of("people") or step.fault or step.ledger.has_unmerged_rollback:
+    if not has_served_everyone(step) or step.fault or step.ledger.has_unmerged_rollback:
         return
     now = step.world.clock.now()
     if not step.world.staff.has_private_ca and step.after.crl is not None and _list_valid(step):

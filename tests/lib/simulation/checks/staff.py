@@ -32,9 +32,15 @@ def _name_page(file_name: str) -> str:
     return re.sub(r"(-[a-z]+-\d+)?\.p12$", "", file_name)
 
 
+def has_served_everyone(step: Transition) -> bool:
+    """Return whether a real run of ``people`` has done all its work. A problem changes only its exit status."""
+    is_real = step.run.playbook == "people" and not step.run.check_mode and not step.is_mistyped
+    return is_real and not step.outcome.was_killed and not step.outcome.has_failed_task
+
+
 def _is_complete(step: Transition) -> bool:
-    """Return whether ``people`` has succeeded with a vault that has all that it was ever told."""
-    return step.is_success_of("people") and not step.ledger.has_unmerged_rollback
+    """Return whether ``people`` has done its work with a vault that has all that it was ever told."""
+    return has_served_everyone(step) and not step.ledger.has_unmerged_rollback
 
 
 def _has_left(step: Transition, employee: Employee) -> bool:
@@ -80,6 +86,21 @@ def check_everyone_has_keys(step: Transition) -> Iterator[str]:
     pages = {path.name.partition(".txt")[0] for path in (*staff.list_waiting("pages"), *staff.taken.glob("*.txt*"))}
     for path in staff.list_waiting("files"):
         require(_name_page(path.name) in pages, "people: no page", path.name)
+
+
+def check_vanished_rows_fail(step: Transition) -> Iterator[str]:
+    """Require a problem for each person without a row who has a usable certificate, and has not left."""
+    if not _is_complete(step):
+        return
+    reported = {problem.place for problem in step.outcome.problems if problem.id == "person-no-longer-listed"}
+    for employee in step.world.staff.employees.values():
+        if employee.is_listed:
+            require(employee.id not in reported, "people: no cause", f"{employee.id} is reported as not listed")
+        elif not employee.may_have_left:
+            latest = deliveries.find_latest(deliveries.list_parcels(step.after, employee)).values()
+            if any(deliveries.is_usable(step.after, certificate, step.world.clock.now()) for certificate in latest):
+                require(employee.id in reported, "people: not revoked", f"the vanished {employee.id} is no problem")
+                yield "people: a vanished row is a problem"
 
 
 def check_ended_keys_are_revoked(step: Transition) -> Iterator[str]:
@@ -202,7 +223,7 @@ def check_address_book(step: Transition) -> Iterator[str]:
 
 
 def _is_reported_as_unvouched(step: Transition, certificate: x509.Certificate) -> bool:
-    """Return whether a rebuilt station lacks a certificate's receipt, and the run has warned of leaving one out."""
+    """Return whether a rebuilt station lacks a certificate's receipt, and the run has named one that it leaves out."""
     receipts = step.world.staff.work_directory.with_name("delivered")
     has_receipt = any(receipts.glob(f"*_{pki.compute_key_id(certificate.public_key())}.pem"))
     return not has_receipt and "not added to the address book" in step.outcome.screen

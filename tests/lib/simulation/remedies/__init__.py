@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from simulation.remedies import disks, hosts, incidents, people, playbooks
+from simulation.remedies import disks, hosts, incidents, people, playbooks, staff
 from simulation.remedies.registry import HANDLERS
 
-__all__ = ["HANDLERS", "disks", "hosts", "incidents", "people", "playbooks"]
+__all__ = ["HANDLERS", "disks", "hosts", "incidents", "people", "playbooks", "staff"]

@@ -219,7 +219,7 @@ def pass_address(simulation: Simulation, choices: Choices) -> None:
     if has_left:
         employee.left = simulation.world.clock.now().date() - datetime.timedelta(days=1)
     employee.set_addresses(staff.invent_address())
-    if simulation.run(NIGHTLY).succeeded:
+    if not simulation.run(NIGHTLY).has_failed_task:
         staff.hire(address)
         simulation.run(NIGHTLY, manner)
 
@@ -230,13 +230,13 @@ def swap_addresses(simulation: Simulation, choices: Choices) -> None:
     working = list_working(simulation)
     first = choose_employee(choices, working if len(working) > 1 else [])
     second = working[working.index(first) - 1]
-    if not simulation.run(NIGHTLY).succeeded:
+    if simulation.run(NIGHTLY).has_failed_task:
         return
     released = len(simulation.state.released)
     first.addresses, second.addresses = second.addresses, first.addresses
     outcome = simulation.run(NIGHTLY)
     first.addresses, second.addresses = second.addresses, first.addresses
-    is_held = not outcome.succeeded and len(simulation.state.released) == released
+    is_held = outcome.has_failed_task and len(simulation.state.released) == released
     require(is_held, "people: mixed rows applied", f"{first.id} and {second.id}")
 
 

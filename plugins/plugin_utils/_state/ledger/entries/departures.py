@@ -21,6 +21,7 @@ from . import notes
 LEFT = "left"
 RETURNED = "returned"
 _UNFINISHED = "unfinished"
+_OPEN_STEPS = "steps"
 _STATE_FORMAT = "keyops-owner-state/1"
 _KEY_FORMAT = "keyops-departed-key/1"
 
@@ -66,21 +67,38 @@ def read_key_owners(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
 
 def set_unfinished(vault: Vault, owner: str, is_unfinished: bool) -> None:
     """Record whether certificates of an owner who has left remain to be revoked."""
+    _set_listed(vault, _UNFINISHED, owner, is_unfinished)
 
+
+def list_unfinished(vault: Vault) -> list[str]:
+    """Return the owners whose certificates remain to be revoked."""
+    return _list_owners(vault, _UNFINISHED)
+
+
+def set_open_steps(vault: Vault, owner: str, has_steps: bool) -> None:
+    """Record whether the departure of a listed person has left a step to the operator."""
+    _set_listed(vault, _OPEN_STEPS, owner, has_steps)
+
+
+def list_with_open_steps(vault: Vault) -> list[str]:
+    """Return the people whose departure each run of the playbook people examines again."""
+    return _list_owners(vault, _OPEN_STEPS)
+
+
+def _set_listed(vault: Vault, table_name: str, owner: str, is_listed: bool) -> None:
     def revise(table: journal.Table) -> journal.Entries:
         entries = dict(table.entries)
-        if is_unfinished:
+        if is_listed:
             entries.setdefault(normalize(owner), {"added": times.format_time(times.now())})
         else:
             entries.pop(normalize(owner), None)
         return entries
 
-    journal.update(vault, paths.owner_journal, _UNFINISHED, revise)
+    journal.update(vault, paths.owner_journal, table_name, revise)
 
 
-def list_unfinished(vault: Vault) -> list[str]:
-    """Return the owners whose certificates remain to be revoked."""
-    return sorted(journal.read(vault, paths.owner_journal, [_UNFINISHED])[_UNFINISHED].entries)
+def _list_owners(vault: Vault, table_name: str) -> list[str]:
+    return sorted(journal.read(vault, paths.owner_journal, [table_name])[table_name].entries)
 
 
 def _build_state_path(owner: str, number: int) -> str:

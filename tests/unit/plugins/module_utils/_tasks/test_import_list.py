@@ -9,7 +9,9 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from plays import problem_ends
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.archiving import (
     import_files,
@@ -139,13 +141,19 @@ def test_what_is_ambiguous_is_refused_without_quoting_it(tmp_path: Path, content
     assert "s3cret" not in str(caught.value).replace(str(tmp_path), "")
 
 
-def test_a_list_in_a_dos_code_page_is_read_with_a_warning(tmp_path):
-    (tmp_path / "list.csv").write_bytes("file,owner,password\na.pfx,Jürgen,x\n".encode("cp850"))
+def test_a_list_in_a_dos_code_page_is_read_and_fails_the_run_until_it_is_utf8(tmp_path):
+    path = tmp_path / "list.csv"
+    text = "file,owner,password\na.pfx,Jürgen,x\n"
+    path.write_bytes(text.encode("cp850"))
+    path.chmod(0o600)
 
-    rows, advice = import_list.read(str(tmp_path / "list.csv"))
+    def read_list():
+        rows, found = import_list.read(str(path))
+        assert [row.file for row in rows] == ["a.pfx"]
+        messages.report(*found)
 
-    assert [row.file for row in rows] == ["a.pfx"]
-    assert advice[0].id == "import-list-not-utf8"
+    run = problem_ends.call(read_list)
+    problem_ends.check("import-list-not-utf8", run, "CSV UTF-8", lambda _problem: path.write_bytes(text.encode()))
 
 
 def test_an_unlisted_pkcs12_file_is_named_whatever_its_extension(workshop):

@@ -11,16 +11,19 @@ import itertools
 import os
 import re
 import subprocess
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import Path
 
 import pytest
 from faults.durable_steps import run_until_step
 from key_files.exporting import Host, openssl, read_pkcs12
 from key_files.people_station import Station, find_password
+from plays import problem_ends
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import file_locks
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.messages import Message
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.pkcs12 import pkcs12_summary, pkcs12_write
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import pem
@@ -101,11 +104,31 @@ def test_a_history_has_every_certificate_and_names_what_is_missing(station):
     twice["more_certificates"] = [station.certify(load(twice), "key_agreement") for _copy in range(2)] + [station.ca]
     chainless["more_certificates"] = [station.certify(load(chainless), "key_agreement")]
 
-    lacks_certificate, left_out = station.deliver(package)["warnings"]  # the first key brings the second one's CA
-    assert "leaves out the CA certificate CN=CA" in left_out
-    assert f"no certificate of key {bare['key_id'][:16]}" in lacks_certificate
+    (row,) = station.run("pack", {"recipient": None, "packages": [package]}).results
+    assert station.release("a") == {}
+    causes = {message["id"]: message["cause"] for message in row["advice"]}  # the first key brings the second's CA
+    assert "leaves out the CA certificate CN=CA" in causes["file-omits-unvouched-ca"]
+    assert f"no certificate of key {bare['key_id'][:16]}" in causes["file-without-certificate"]
+    assert "file-without-chain" not in causes
     key_ids, certificate_count = read_pkcs12(station.file("a"), station.read_password("a"))
     assert (len(key_ids), certificate_count) == (3, 3)
+
+
+def test_each_history_with_a_bare_key_fails_until_the_vault_has_its_certificate(station):
+    tokens = (f"history{number}" for number in itertools.count())
+    archived = []
+
+    def order_history():
+        token = next(tokens)
+        package = station.prepare(token, ("key_agreement",), is_history=True)
+        (item,) = package["keys"]
+        os.unlink(item["certificate"])
+        if archived:
+            item["more_certificates"] = [station.certify(load(item), "key_agreement")]
+        (row,) = station.run("pack", {"recipient": None, "packages": [package]}).results
+        messages.report(*(replace(Message.load(message), place="e1") for message in row["advice"]))
+
+    problem_ends.check("file-without-certificate", problem_ends.call(order_history), "its certificate", archived.append)
 
 
 def test_a_recovered_key_gets_only_the_vaults_encryption_certificates_which_confirm_its_usage(station):

@@ -18,7 +18,7 @@ from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from encrypted_data import departed, efs_image, outlook_file
 from encrypted_data.departed import Case
 from faults import broken_objects, killing
-from plays import story
+from plays import problem_ends, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
@@ -310,6 +310,7 @@ def test_another_summary_than_the_logs_is_told(case: Case) -> None:
     assert case.recover(request_id)["warnings"] == []
 
 
+@pytest.mark.system
 def test_a_folder_outlives_the_key_that_sealed_it(case: Case, monkeypatch: pytest.MonkeyPatch) -> None:
     """The requester's key is rotated. By the log the folder is still the true one; nobody else's is."""
     request_id = case.ask()
@@ -332,7 +333,16 @@ def test_a_folder_outlives_the_key_that_sealed_it(case: Case, monkeypatch: pytes
         case.recover(request_id)
     requester.write_bytes(old[0])
     requester.with_suffix(".pem").write_bytes(old[1])
-    assert "no event for summary" in case.recover(request_id)["warnings"][0]
+    request_ids = [request_id]
+
+    def request_again(_problem: object) -> None:
+        monkeypatch.undo()
+        case.folder.rename(case.folder.with_name("unlogged"))
+        request_ids.append(case.ask(reason="again"))
+        case.approve(request_ids[-1])
+
+    run = problem_ends.call(lambda: case.recover(request_ids[-1]))
+    problem_ends.check("summary-not-in-log", run, "new request", request_again)
 
 
 @pytest.mark.system

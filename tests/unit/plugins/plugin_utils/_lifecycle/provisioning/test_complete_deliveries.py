@@ -7,12 +7,15 @@
 from __future__ import annotations
 
 import datetime
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+from ansible.parsing.dataloader import DataLoader
+from ansible.template import Templar
 from key_files.exporting import PASSWORD, Host, openssl, read_pkcs12
-from plays import story
+from plays import problem_ends, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths, times
@@ -20,10 +23,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.export
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.export.export_sources import SourceKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import further_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import stray_secrets
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import role_keys, stray_secrets
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import delivered_certificates, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_export
 
 
 class Station:
@@ -138,18 +142,36 @@ def test_a_refused_or_foreign_certificate_is_not_delivered(station: Station, hos
     assert pem.write("CERTIFICATE", der).decode() not in found
 
 
-def test_a_file_without_the_chain_fails_no_later_run(station: Station, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_file_that_cannot_get_its_chain_is_kept_and_fails_the_run(
+    station: Station, monkeypatch: pytest.MonkeyPatch
+) -> None:
     station.drop_chain()
     station.files.pair("card", "ec", "keyAgreement")
     item = station.item(encrypt_to={"certificate": station.files.pem("card")})
     station.export(item, vault=None)
     later = times.now() + datetime.timedelta(days=30)
     monkeypatch.setattr(export_options, "times", SimpleNamespace(now=lambda: later))
-    result = station.export(item)
-    assert result["results"][0]["action"] == "kept"
-    assert "cannot be written again" in " ".join(result["warnings"])
-    (station.folder / "mail.key").unlink()
-    assert station.export(item)["results"][0]["action"] == "delivered"
+    actions = []
+    run = problem_ends.call(lambda: actions.append(station.export(item)["results"][0]["action"]))
+
+    def renew_recipient(_problem: object) -> None:
+        card = station.folder / "card"
+        openssl("x509", "-in", f"{card}.pem", "-key", f"{card}.key", "-days", "90", "-out", f"{card}.pem")
+        item["encrypt_to"] = {"certificate": station.files.pem("card")}
+
+    problem_ends.check("export-not-completed", run, "certificate", renew_recipient)
+    assert actions == ["kept", "kept", "kept", "replaced"]
+
+
+def test_an_invalid_item_hides_the_requested_addresses_and_fails_the_run() -> None:
+    variables = {"keyops_keys": ["mail.key"]}
+    task = SimpleNamespace(list_declared_keys=partial(role_keys.list_items, Templar(DataLoader()), variables))
+    run = problem_ends.call(lambda: key_export._read_requested_addresses(task))
+
+    def correct_item(_problem: object) -> None:
+        variables["keyops_keys"] = [{"key": "mail.key"}]
+
+    problem_ends.check("export-addresses-not-checked", run, "Correct that item", correct_item)
 
 
 def test_a_banned_key_goes_only_to_its_owner_and_only_on_purpose(station: Station) -> None:

@@ -34,6 +34,7 @@ def build_examples():
         "managed_key": paths.managed_key(DIGEST, DIGEST[:48]),
         "manifest": paths.MANIFEST,
         "owner_journal": paths.owner_journal("unfinished", 7),
+        "owner_steps": paths.owner_journal("steps", 7),
         "delivered_cas": paths.observed_ca("delivered", 7),
         "pki_engines": paths.observed_ca("engines", 7),
         "withheld_revocations": paths.withheld_revocations("withheld", 7),

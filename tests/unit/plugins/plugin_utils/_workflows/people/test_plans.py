@@ -441,13 +441,16 @@ def test_repeated_order_starts_nothing(company, kind):
     assert is_idle(company.plan({"007": kind}))
 
 
-@pytest.mark.parametrize(("days", "is_new"), [(6, False), (8, True)])
-def test_another_reason_continues_a_recent_unfinished_order(company, days, is_new):
-    company.run({"007": Cause.LOST_DEVICE})
+@pytest.mark.parametrize("kind", [Cause.LOST_DEVICE, Cause.NEW_DEVICE, Cause.ADD_DEVICE])
+@pytest.mark.parametrize(("days", "is_taken", "is_new"), [(6, False, False), (6, True, True), (8, False, True)])
+def test_another_reason_continues_only_a_recent_order_whose_keys_still_wait(company, kind, days, is_taken, is_new):
+    company.run({"007": kind})
     company.now += datetime.timedelta(days=days)
-    plan = company.plan({"007": Cause.LOST_DEVICE}, "ticket  1")
+    if is_taken:
+        company.waiting.clear()
+    plan = company.plan({"007": kind}, "ticket  1")
     assert bool(list_started(plan)) == is_new
-    assert any("keyops_compromised_keys=" in message.format() for message in plan.people["007"].advice) != is_new
+    assert ("unfinished-order-continued" in [message.id for message in plan.people["007"].advice]) != is_new
 
 
 def get_open_history(person):
@@ -906,7 +909,7 @@ def test_leaver_returns_only_if_the_list_has_departures_and_always_with_a_warnin
     company.has_departures = has_departures
     plan = company.plan()
     assert is_idle(plan) != has_departures
-    (warning,) = row_changes.list_advice(plan.changes.values())
+    (warning,) = row_changes.list_messages(plan.changes.values())
     assert "007" in warning.cause
 
 
@@ -993,7 +996,7 @@ class Nights:
         company.has_departures = staff.has_departures
         leavers = company.people.departed
         plan = company.run()
-        warnings = " ".join(message.cause for message in row_changes.list_advice(plan.changes.values()))
+        warnings = " ".join(message.cause for message in row_changes.list_messages(plan.changes.values()))
 
         for person_id in list_started(plan):
             delivery = company.people.by_id[person_id].deliveries[-1]
