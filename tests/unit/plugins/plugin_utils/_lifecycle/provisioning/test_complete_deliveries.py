@@ -164,12 +164,12 @@ def test_a_file_that_cannot_get_its_chain_is_kept_and_fails_the_run(
 
 
 def test_an_invalid_item_hides_the_requested_addresses_and_fails_the_run() -> None:
-    variables = {"keyops_keys": ["mail.key"]}
+    variables = {role_keys.VARIABLE: ["mail.key"]}
     task = SimpleNamespace(list_declared_keys=partial(role_keys.list_items, Templar(DataLoader()), variables))
     run = problem_ends.call(lambda: key_export._read_requested_addresses(task))
 
     def correct_item(_problem: object) -> None:
-        variables["keyops_keys"] = [{"key": "mail.key"}]
+        variables[role_keys.VARIABLE] = [{"key": "mail.key"}]
 
     problem_ends.check("export-addresses-not-checked", run, "Correct that item", correct_item)
 
