@@ -74,7 +74,7 @@ class _Revocations:
             messages.report(*former_keys.check_shared_url(former, crl_url))
         except KeyopsError as error:
             cause = f"The records of a former key of the CA were not read: {error.cause}"
-            messages.report(Message("unread-former-ca-records", cause, error.remedy, place=former.certificate))
+            messages.report(Message("unreadable-ca-history", cause, error.remedy, place=former.certificate))
 
     def find_compromise_time(self, key_id: str) -> str | None:
         """Return when a key was revoked as compromised, or None if it was not."""

@@ -5,12 +5,14 @@
 """Decide whether a run can do without a CA whose host or key is absent, and report when the CA is needed.
 
 - Any CA's host may be unreachable while its CRL is not due.
-- An offline CA may be absent until its certificate or CRL expires, or its key is banned.
+- An offline CA may be absent until its certificate or CRL expires, or its key is banned. Once either is overdue,
+  that is a problem.
 - A revocation and a first certificate always need the CA.
 """
 
 from __future__ import annotations
 
+import datetime
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
@@ -23,6 +25,7 @@ from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._base.messages import Message
 from ...module_utils._base.playbook_names import choose
 from ...module_utils._base.remedies import Remedy, offer
+from ...module_utils._pki.ca import crl_dates
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.issuer_types import CaOptions
 from .._ansible import named_hosts
@@ -131,10 +134,23 @@ def has_expired(copy: CaCopy) -> bool:
     return times.parse(copy.expires) <= times.now()
 
 
+def _list_deadlines(copy: CaCopy) -> list[tuple[datetime.datetime, datetime.datetime]]:
+    """Return when a CA's own certificate and each of its CRLs are due, and when they expire."""
+    end = times.parse(copy.not_after)
+    deadlines = [(end - due_dates.DEFAULT_AHEAD, end)]
+    if copy.crl_due:
+        deadlines.append((times.parse(copy.crl_due), times.parse(copy.next_update)))
+    deadlines += [(times.parse(crl["crl_due"]), times.parse(crl["next_update"])) for crl in copy.former]
+    return deadlines
+
+
 def find_due_time(copy: CaCopy) -> str:
     """Return the time from which a CA's CRL or its own certificate is due."""
-    certificate_due = times.format_time(times.parse(copy.not_after) - due_dates.DEFAULT_AHEAD)
-    return min(certificate_due, copy.crl_due or certificate_due, *(crl["crl_due"] for crl in copy.former))
+    return times.format_time(min(due_time for due_time, _end in _list_deadlines(copy)))
+
+
+def _is_overdue(copy: CaCopy) -> bool:
+    return any(crl_dates.compute_ceremony_overdue_time(*deadline) <= times.now() for deadline in _list_deadlines(copy))
 
 
 def is_due(copy: CaCopy) -> bool:
@@ -151,6 +167,8 @@ def describe_need(copy: CaCopy, inventory: Sequence[str]) -> Message:
         f"The offline CA {copy.path} on {copy.host or 'the controller'} is needed {when}: its {subject} {verb} at "
         f"{copy.expires}"
     )
+    if _is_overdue(copy):
+        return Message("overdue-offline-ca", escape_controls(cause), offer_ceremony(inventory), place=copy.path)
     return Message("offline-ca-needed", escape_controls(cause), offer_ceremony(inventory), place=copy.path)
 
 

@@ -28,7 +28,7 @@ from .._ansible.controller_task import ControllerTask
 from .._ansible.failures import Failure
 from .._ansible.host_reply import HostFailed, HostReply
 from .._ansible.play_access import PlayAccess
-from .._certificates import absent_cas, ca_lineages, lost_records, present_cas, revocation_notes
+from .._certificates import absent_cas, ca_lineages, expiring_cas, lost_records, present_cas, revocation_notes
 from .._lifecycle.trust import ca_reports, delivered_crls
 from .._state.ledger import ca_notes, certificate_standing, known_cas, standing
 from .._state.ledger.entries import reported_revocations
@@ -105,6 +105,12 @@ def run(task: _Task, lists_revoked: bool = False, publishes_crl: bool = False) -
         copy = known_cas.drop_banned(task.vault, absent_cas.parse_copy(task.host, task.params, reported_copy))
         task.show(absent_cas.describe_need(copy, task.inventory).format())
     return result
+
+
+def renew_for_issuers(task: _Task, lists_revoked: bool, publishes_crl: bool) -> TaskResult:
+    """Call ``run`` for a role, which may yet renew the CA itself."""
+    with expiring_cas.reporting():
+        return run(task, lists_revoked, publishes_crl)
 
 
 def _announce_lineage(task: _Task, lineage: object, reported_subject: object) -> None:
@@ -185,7 +191,8 @@ def report_to_members(play: PlayAccess, ca: InventoryCa, renews: bool, task: _Ta
         return result
 
     read = partial(_read_copy, task)
-    return ca_reports.gather(ca_reports.Visit(ca, task.vault, task.check_mode, read, renew if renews else None))
+    visit = ca_reports.Visit(ca, task.vault, task.check_mode, read, renew if renews else None, task.inventory)
+    return ca_reports.gather(visit)
 
 
 def renew_if_needed(play: PlayAccess, ca: InventoryCa, needed: Collection[str], task: _Task) -> TaskResult:

@@ -10,6 +10,7 @@ import datetime
 import pytest
 from cryptography import x509
 from issuers.pki_server import start_pki_server
+from plays import problem_ends
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.option_specs import VAULT
@@ -52,7 +53,7 @@ def test_an_expired_crl_is_reported_and_other_mounts_are_ignored(tmp_path, monke
     assert (today["crl_state"], later["crl_state"]) == ("valid", "expired")
 
 
-def test_a_revocation_is_published_at_once_or_causes_a_warning(tmp_path, reported):
+def test_a_revocation_is_published_at_once_or_fails_the_run(tmp_path):
     with start_pki_server(tmp_path / "pki") as server:
         server.write("pki/config/crl", auto_rebuild=True)
         pem = server.write("pki/issue/web", common_name="www.example.com", key_type="ec", key_bits=256)["certificate"]
@@ -65,10 +66,16 @@ def test_a_revocation_is_published_at_once_or_causes_a_warning(tmp_path, reporte
             with contextlib.closing(Server(read_server_options(options["vault"], {}))) as client:
                 return pki_revocation.revoke(client, "pki", [pem], check_mode=False)
 
-        revoke(server.cluster.token("released-issuer", policy))
-        assert "bao read pki/crl/rotate" in reported.pop().format()
-        assert not server.is_revoked(pem)
+        token = server.cluster.token("released-issuer", policy)
 
-        revoke(server.cluster.root_token)
-        assert "engine-crl-not-rebuilt" not in str(reported)
+        def rebuild_crl(_problem):
+            assert not server.is_revoked(pem)
+            server.cluster.root("GET", "pki/crl/rotate")
+
+        run = problem_ends.call(lambda: revoke(token))
+        problem_ends.check("engine-crl-not-rebuilt", run, "bao read pki/crl/rotate", rebuild_crl)
+        assert server.is_revoked(pem)
+
+        pem = server.write("pki/issue/web", common_name="www.example.com", key_type="ec", key_bits=256)["certificate"]
+        assert problem_ends.call(lambda: revoke(server.cluster.root_token))({}).succeeded
         assert server.is_revoked(pem)

@@ -12,6 +12,8 @@ import pytest
 from cryptography import x509
 from issuers.mutual_tls_fleet import MutualTlsFleet
 from issuers.new_fleet import build_issuer
+from plays import problem_ends
+from simulation.player.runs import Run
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import (
@@ -90,9 +92,17 @@ def test_a_former_issuer_renews_its_crl_while_it_is_declared(fleet, clock, is_no
     assert "Keep that CA declared" not in fleet.run("people").screen
     assert has_fresh_crl(fleet, "ca1")
 
-    fleet.hosts["ca1"]["keyops_keys"] = []
+    items = fleet.hosts["ca1"]["keyops_keys"]
+    items.clear()
     clock.advance(days=15)
     assert "need the CRL of the CA CN=Example issuing" in fleet.run("people").screen
+
+    def people(variables):
+        return fleet.play(Run("people", variables), **fleet.variables)
+
+    clock.advance(days=11)
+    problem_ends.check("overdue-crl-without-ca", people, "Keep that CA declared", lambda _: items.append(fleet.issuing))
+    items.clear()
 
 
 def test_an_absent_issuer_fails_people_only_when_a_crl_is_due(fleet, clock):

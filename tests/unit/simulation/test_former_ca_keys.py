@@ -191,10 +191,10 @@ def test_each_key_needs_its_own_crl_url(site):
     expires = f"{datetime.date.today() + datetime.timedelta(days=2)}"
     accepted = [{"id": "fixed-crl-url", "place": site.root["key"], "reason": "a test", "expires": expires}]
     site.succeed("rotate", "ca1", keyops_rotate_key_ids=[site.first_id], keyops_audit_accepted=accepted)
-    output = site.recertify().output
-    assert "only one key" in output and "Former keys of a CA" in output
+    Path(site.leaf["certificate"]).unlink()
+    assert [problem.id for problem in site.play("provision").problems] == ["shared-crl-url"]
     site.leaf["issuer"]["authority"]["crl_url"] = "http://pki.example.com/{key_id}.crl"
-    assert "only one key" not in site.recertify().output
+    site.recertify()
     key_id = compute_key_id(Path(site.root["key"]).read_bytes())
     assert f"/{key_id[:16]}.crl" in openssl("x509", "-text", "-in", site.leaf["certificate"]).decode()
 

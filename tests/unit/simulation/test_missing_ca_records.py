@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 from issuers.new_fleet import NewFleet, build_issuer
+from plays import problem_ends
 from simulation.player.runs import Run
 
 
@@ -26,10 +27,16 @@ def test_missing_records_fail_the_run_until_they_are_restored(tmp_path, ca_host,
     records = Path(root["certificate"]).with_name("ca-records")
     records.rename(tmp_path / "backup")
 
-    for check_mode in (True, False):
-        outcome = fleet.play(Run("rotate", check_mode=check_mode), keyops_vault=vault)
-        assert {problem.id for problem in outcome.problems} == ({"missing-ca-records"} if crl_url else set())
-        assert not records.exists()
+    def rotate(variables, check_mode=False):
+        outcome = fleet.play(Run("rotate", variables, check_mode=check_mode), keyops_vault=vault)
+        assert records.exists() != (tmp_path / "backup").exists()
+        return outcome
 
-    (tmp_path / "backup").rename(records)
-    assert fleet.play(Run("rotate"), keyops_vault=vault).succeeded
+    def restore(_problem):
+        (tmp_path / "backup").rename(records)
+
+    assert rotate({}, check_mode=True).succeeded == (not crl_url)
+    if crl_url:
+        problem_ends.check("missing-ca-records", rotate, "Restore that directory", restore)
+    else:
+        assert rotate({}).succeeded

@@ -6,6 +6,7 @@
 
 from pathlib import Path
 
+from plays import problem_ends
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
@@ -39,7 +40,13 @@ def test_existing_key_is_a_problem_and_keeps_a_valid_certificate(simulation):
     simulation.world.clock.advance(days=80)
     assert "unarchivable-key" in str(play(simulation, "rotate", NO_GROUPS).problems)
     assert key.read_bytes() == old_key and certificate.read_bytes() != old_certificate
-    assert play(simulation, "provision").succeeded
+
+    variables = dict(NO_GROUPS)
+
+    def provision(added):
+        return play(simulation, "provision", {**variables, **added})
+
+    problem_ends.check("unarchivable-key", provision, "keyops_recovery_groups", lambda _problem: variables.clear())
 
 
 def test_archive_fails_only_for_an_item_without_a_usage(simulation):

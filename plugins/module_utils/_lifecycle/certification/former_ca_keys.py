@@ -5,7 +5,7 @@
 
 1. Before anything is written, the vault's bans are requested if a former key has work. A banned key signs nothing.
 2. A stolen key's recorded certificates are revoked under all keys of the CA.
-3. A former key that cannot renew its CRL only causes a warning, so that it never stops the current one.
+3. A former key that cannot renew its CRL never stops the current one. It is a problem once that CRL is overdue.
 4. After a revocation, each key that can sign lists it (_pki/ca/shared_revocations.py), even if its own key cannot.
 
 A key signs its CRL until it is removed or its own certificate expires: it may have issued more than it has recorded.
@@ -155,10 +155,15 @@ class _Merger:
         except KeyopsError as error:  # 3
             if isinstance(error, WrongPin):
                 self._error_class = WrongPin.__name__
-            cause = f"{_describe(former)} cannot renew its CRL: {error.cause}"
-            messages.report(
-                Message("former-crl-not-renewed", cause, error.remedy, former.certificate, former.ca.key_id)
-            )
+            self._report_unrenewed(former, f"{_describe(former)} cannot renew its CRL: {error.cause}", error.remedy)
+
+    def _report_unrenewed(self, former: FormerKey, cause: str, remedy: Remedy) -> None:
+        dates = crl_dates.describe(former.ca, former.records)
+        if crl_dates.is_overdue(dates, self._task.params.get("offline", False)) and former_keys.may_be_needed(former):
+            cause = f"{cause.removesuffix('.')}. The last one is valid only until {dates['next_update']}"
+            messages.report(Message("overdue-former-crl", cause, remedy, former.certificate, former.ca.key_id))
+        else:
+            messages.report(Message("former-crl-not-renewed", cause, remedy, former.certificate, former.ca.key_id))
 
     def record_without_key(self, former: FormerKey, cause: str) -> None:
         """Record the revocations of a former key that cannot sign, so that the CA's other keys list them."""
@@ -172,7 +177,7 @@ class _Merger:
                 self._changed = True
         except KeyopsError as error:
             failure = f"A revocation of {_describe(former)} was not recorded: {error.cause}"
-            messages.report(Message("former-key-revocation-lost", failure, error.remedy, place=former.certificate))
+            messages.report(Message("unshared-revocation", failure, error.remedy, place=former.certificate))
 
     def share(self, key: str, ca: CertificateAuthority) -> None:
         """Have a key sign a new CRL if it lacks a revocation of the CA's other keys."""
@@ -238,7 +243,7 @@ class _Merger:
                 remedy = Remedy(
                     f"Restore it and run {ROTATE.name}; or replace its certificates, and remove {former.certificate}"
                 )
-                messages.report(Message("former-crl-not-renewed", cause, remedy, former.certificate, former.ca.key_id))
+                self._report_unrenewed(former, cause, remedy)
 
     def _announce_removal(self, former: FormerKey, params: protocol.Options) -> None:
         """Report that a key can be removed, or raise KeyNotFound if it is no longer on its token."""

@@ -22,7 +22,7 @@ from typing import Any
 
 from ..._base import algorithms
 from ..._base.errors import FormatError, IssuerRefused, MissingLibrary, OptionError, record_missing_library
-from ..._base.formats import key_id_placeholder, times, x509_loading
+from ..._base.formats import key_id_placeholder, lead_times, times, x509_loading
 from ..._base.formats.names import escape_controls, join_first
 from ..._base.messages import Message
 from ..._base.remedies import offer
@@ -132,9 +132,13 @@ class CertificateAuthority:
             problem = f"expires at {expiry}, and no certificate from it lasts longer (days is {days})"
         else:
             problem = f"expired at {expiry}, so its certificates are invalid"
-        return Message(
-            "expiring-issuing-ca", f"The CA certificate {subject} {problem}", place=place, key_id=self.key_id
-        )
+        cause = f"The CA certificate {subject} {problem}"
+        start = get_utc_time(certificate, "not_valid_before")
+        if now < lead_times.compute_overdue_time(start, end, lead_times.DEFAULT_AHEAD):
+            return Message("expiring-issuing-ca", cause, place=place, key_id=self.key_id)
+        remedy = offer("Renew it in the file that issuer.authority.certificate names", "renew_ca")
+        remedy += ", or configure a new CA, and have clients trust it"
+        return Message("overdue-issuing-ca", cause, remedy, place, self.key_id)
 
     @property
     def may_sign_crls(self) -> bool:

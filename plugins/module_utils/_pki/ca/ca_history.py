@@ -95,7 +95,7 @@ def list_kept_keys(certificate_path: str) -> list[KeptKey]:
 def report_unusable_key(path: str, error: KeyopsError) -> None:
     """Report that a former key cannot be used, because its note or its certificate is unreadable."""
     cause = f"A former key of a CA cannot revoke until you restore {path}: {error.cause}"
-    messages.report(Message("unusable-former-ca-key", cause, error.remedy, place=path))
+    messages.report(Message("unreadable-ca-history", cause, error.remedy, place=path))
 
 
 def store(file: safe_files.NewFile) -> None:

@@ -16,7 +16,7 @@ import datetime
 import os
 
 from ..._base.errors import FormatError, KeyopsError
-from ..._base.formats import times
+from ..._base.formats import lead_times, times
 from ..._protocol.revoked_certificates import CaDates, StartedRecords
 from ..keys import der
 from .authority import CertificateAuthority
@@ -33,6 +33,22 @@ def compute_due_time(next_update: datetime.datetime, days: int, is_offline: bool
     """Return the time from which a CRL with a period of ``days`` is due."""
     lead_time = datetime.timedelta(days=days) * 2 / 3
     return next_update - (min(lead_time, _OFFLINE_LEAD_TIME) if is_offline else lead_time)
+
+
+def compute_ceremony_overdue_time(due_time: datetime.datetime, end: datetime.datetime) -> datetime.datetime:
+    """Return the time by which an offline CA should have been brought online: halfway from due to end."""
+    return end - min(end - due_time, _OFFLINE_LEAD_TIME) / 2
+
+
+def is_overdue(dates: CaDates, is_offline: bool) -> bool:
+    """Return whether a CA has a CRL that it should have renewed by now."""
+    if not dates["next_update"]:
+        return False
+    start = times.parse(dates["this_update"])
+    end = times.parse(dates["next_update"])
+    if is_offline:
+        return compute_ceremony_overdue_time(compute_due_time(end, (end - start).days, True), end) <= times.now()
+    return lead_times.compute_overdue_time(start, end, lead_times.DEFAULT_AHEAD) <= times.now()
 
 
 def is_fresh(next_update: datetime.datetime, days: int, is_offline: bool = False) -> bool:

@@ -87,7 +87,7 @@ def find(params: CaOptions, current: CertificateAuthority) -> list[FormerKey]:
         _add_noted(found, params, current)
     except KeyopsError as error:
         cause = f"The former keys of a CA were not all searched for: {error.cause}"
-        messages.report(Message("unread-ca-history", cause, error.remedy, place=params["certificate"]))
+        messages.report(Message("unreadable-ca-history", cause, error.remedy, place=params["certificate"]))
     for former in found.values():
         former_names.attach(former.ca, params)
     return list(found.values())
@@ -100,7 +100,7 @@ def _search_directory(params: CaOptions, current: CertificateAuthority) -> dict[
         names = sorted(os.listdir(directory))
     except OSError as error:
         cause = f"{directory} was not searched for former keys of the CA: {error.strerror}"
-        messages.report(Message("unread-ca-history", cause, place=params["certificate"]))
+        messages.report(Message("unreadable-ca-history", cause, place=params["certificate"]))
         return {}
 
     found: dict[str, FormerKey] = {}
@@ -171,7 +171,7 @@ def may_be_needed(former: FormerKey) -> bool:
         return former.is_needed()
     except KeyopsError as error:
         cause = f"A former key of a CA counts as needed: {error.cause}"
-        messages.report(Message("unread-former-ca-records", cause, error.remedy, place=former.certificate))
+        messages.report(Message("unreadable-ca-history", cause, error.remedy, place=former.certificate))
         return True
 
 

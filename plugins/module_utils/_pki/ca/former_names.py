@@ -33,7 +33,7 @@ def attach(ca: CertificateAuthority, params: CaOptions) -> None:
                 paths.append(records.locate_under_name(name, CA_CHAIN))
     except KeyopsError as error:
         cause = f"The former names of a CA were not searched for: {error.cause}"
-        messages.report(Message("unread-ca-history", cause, error.remedy, place=params["certificate"]))
+        messages.report(Message("unreadable-ca-history", cause, error.remedy, place=params["certificate"]))
         return
 
     found = []
@@ -44,7 +44,7 @@ def attach(ca: CertificateAuthority, params: CaOptions) -> None:
                 found.append(CertificateAuthority(file.content))
         except KeyopsError as error:
             cause = f"A CA signs no CRL under a former name until you restore {path}: {error.cause}"
-            messages.report(Message("unusable-former-ca-name", cause, error.remedy, place=path))
+            messages.report(Message("unreadable-ca-history", cause, error.remedy, place=path))
 
     latest = {}
     for former in sorted(found, key=lambda former: former.not_after):

@@ -36,7 +36,7 @@ def list_sources(ca: CertificateAuthority, records: Records, keys: Iterable[Cert
                 short_ids.add(short_id)
     except KeyopsError as error:
         cause = f"The records of a CA's other keys were not searched for: {error.cause}"
-        messages.report(Message("unread-former-ca-records", cause, error.remedy, place=directory))
+        messages.report(Message("unreadable-ca-history", cause, error.remedy, place=directory))
     short_ids.discard(ca.key_id[:16])
     return [Records(directory, "", short_id) for short_id in sorted(short_ids)]
 
@@ -57,7 +57,7 @@ def find_missing(
             offered += source.read_revocations().values()
         except KeyopsError as error:
             cause = f"A CRL may lack the revocations of another key of the CA: {error.cause}"
-            messages.report(Message("unread-former-ca-records", cause, error.remedy, place=source.path))
+            messages.report(Message("unreadable-ca-history", cause, error.remedy, place=source.path))
     if not offered:
         return []
 

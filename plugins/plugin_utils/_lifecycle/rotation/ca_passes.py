@@ -13,14 +13,18 @@ A host without such keys is not contacted again. A killed run leaves nothing to 
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, cast
 
+from ....module_utils._base import messages, option_specs
+from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats import times
 from ....module_utils._pki.keys import certificate_parts
-from ..._ansible import declared_cas
+from ....module_utils._protocol.csr_content import LimitOptions
+from ..._ansible import declared_cas, validation
 from ..._ansible.host_reply import explain_malformed_reply
-from ..._certificates import ca_dependants, ca_lineages, new_ca_keys
+from ..._certificates import ca_dependants, ca_lineages, earlier_ca_limits, expiring_cas, new_ca_keys
 from ..._certificates.ca_dependants import Dependant
 from . import planned_keys
 from .actions import NextStep
@@ -52,6 +56,7 @@ def end_task(state: RotationState) -> None:
     """Announce the host's own CAs. In the first pass, also note the keys that depend on a CA's host."""
     for key in state.planned.values():  # an incident has no passes, but also asks the CAs for their CRLs
         _announce_overdue_renewal(state, key)
+        _examine_own_ca(state, key)
     if not _has_passes(state):
         return
     dependants = state.progress.dependants
@@ -126,6 +131,23 @@ def _announce(host: str, key: PlannedKey) -> None:
     if identifier:
         lineage = [identifier.hex(), *planned_keys.read_lineage(key.row)]
         ca_lineages.announce(ca_lineages.name_ca(host, path), lineage, subject)
+
+
+def _examine_own_ca(state: RotationState, key: PlannedKey) -> None:
+    """Note whether a CA's item renews it, and report its earlier certificates that lack a limit."""
+    key_id = key.row["key_id"]
+    if not (key.inspected.options.is_ca and key_id) or state.criteria.compromised:
+        return
+    if state.items.can_renew(key.key):
+        progress = state.progress.of(key.key)
+        expiring_cas.note_item(key_id, is_renewed=not progress.error and progress.outcome in ("rotated", "renewed"))
+    request = state.items.get_declaration(key.key).request
+    declared = {name: request[name] for name in option_specs.CA_LIMITS if name in request}
+    if declared and state.host.vault:
+        with contextlib.suppress(OptionError):  # the renewal fails for invalid limits
+            limits, _advice = validation.read(option_specs.CA_LIMITS, declared)
+            location = key.key.partition("?")[0]
+            messages.report(*earlier_ca_limits.check(state.host.vault, location, key_id, cast(LimitOptions, limits)))
 
 
 def _announce_overdue_renewal(state: RotationState, key: PlannedKey) -> None:

@@ -73,4 +73,8 @@ def postpone_renewals(state: RotationState) -> None:
             f"the certificate of {key} is due, and expires at {planned.row['not_after']}. Its offline CA is needed now"
         )
         remedy = absent_cas.offer_ceremony(state.host.inventory)
-        messages.report(Message("renewal-awaits-offline-ca", escape_controls(cause), remedy, place=key))
+        if any(reason.is_overdue for reason in planned.plan.reasons):
+            cause = escape_controls(f"{state.host.name}: {cause}")
+            messages.report(Message("overdue-offline-ca", cause, remedy, place=key.partition("?")[0]))
+        else:
+            messages.report(Message("renewal-awaits-offline-ca", escape_controls(cause), remedy, place=key))

@@ -19,7 +19,7 @@ from ....module_utils._protocol import key_export_info, key_services
 from ....module_utils._protocol.applied_keys import CERTIFICATES
 from ..._ansible import late_warnings
 from ..._ansible.failures import Failure
-from ..._certificates import ca_lineages, due_dates
+from ..._certificates import ca_lineages, due_dates, expiring_cas
 from ..._custody.owners import declared_owners
 from ..._state.ledger import certificate_standing, key_managers, observed_standing, standing
 from ..._state.ledger.entries import managed_keys
@@ -149,7 +149,7 @@ def renew_crls(state: RotationState, peers: Peers) -> None:
     host = state.host
     issuers = state.issuers
     issuer_upkeep.renew_crls(issuers, _list_issuers(state), host.vault, host.playbook_dir, host.check_mode, peers.scope)
-    messages.report(*issuers.advice)
+    expiring_cas.report(issuers.advice)
     for certificate, error in issuers.errors.items():
         if not (host.check_mode and ca_lineages.has_overdue_renewal(ca_lineages.name_ca("", certificate))):
             state.progress.errors[certificate] = error

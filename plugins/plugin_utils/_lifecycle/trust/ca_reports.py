@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
@@ -65,6 +65,8 @@ class Visit:
     check_mode: bool
     read: Callable[[], CaCopy]
     renew: Callable[[], TaskResult] | None
+    #: The run's inventory sources, for printed commands.
+    inventory: Sequence[str]
 
 
 def load(reported: Mapping[str, Any]) -> CaReport:
@@ -122,8 +124,7 @@ def _ask(visit: Visit, result: TaskResult) -> CaReport:
     except KeyopsError as error:
         messages.report(*found)
         if copy.next_update:
-            cause = f"The CRL of {visit.ca.describe()} was not renewed: {error.cause}"
-            messages.report(Message("unrenewed-trusted-crl", cause, error.remedy, place=visit.ca.options["key"]))
+            messages.report(_explain_unrenewed(visit, copy, error))
         else:
             report.problem = Failure.of_error(error).build_row()
         return report
@@ -136,6 +137,16 @@ def _ask(visit: Visit, result: TaskResult) -> CaReport:
     elif result["changed"]:
         report = _build_report(visit.read(), visit)
     return report
+
+
+def _explain_unrenewed(visit: Visit, copy: CaCopy, error: KeyopsError) -> Message:
+    """Return why members keep a CA's last CRL. For an offline CA, that is the message which its other users get."""
+    if visit.ca.options.get("offline") and Failure.of_error(error).error_class in absent_cas.KEY_ERRORS:
+        copy = known_cas.drop_banned(visit.vault, copy)
+        if absent_cas.is_due(copy):
+            return absent_cas.describe_need(copy, visit.inventory)
+    cause = f"The CRL of {visit.ca.describe()} was not renewed: {error.cause}"
+    return Message("unrenewed-trusted-crl", cause, error.remedy, place=visit.ca.options["key"])
 
 
 def require_first_crl(copy: CaCopy, vault: Vault | None) -> None:

@@ -54,6 +54,8 @@ class CrlPlan(TypedDict, total=False):
     has_delivered: bool
     #: By key identifier, a description of each due CRL.
     due: dict[str, str]
+    #: The key identifiers of those that are overdue.
+    overdue: list[str]
     #: The fields of the declared CAs that may have those keys.
     cas: list[dict[str, Any]]
     #: Why issuers have failed.
@@ -107,6 +109,7 @@ def plan(station: Station, host: ManagedHost, is_local: bool) -> TaskResult:
     remaining = CrlPlan(
         has_delivered=True,
         due=due,
+        overdue=sorted(known_cas.find_overdue_crls(vault, due)) if due else [],
         cas=[asdict(ca) for ca in cas if _may_sign(vault, ca, due)],
         failures=[failure.dump() for failure in failures],
     )

@@ -52,22 +52,22 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "former-crl-not-renewed",
         Kind.ADVICE,
-        "A former key of a CA has not renewed its CRL",
+        "A former key of a CA has not renewed its CRL, which is not overdue yet, or no longer needed",
         _CORRECT_CAUSE,
         is_about_host=False,
     ),
     Entry(
-        "former-key-revocation-lost",
-        Kind.ADVICE,
-        "The revocation of a certificate from a former key that cannot sign was not recorded",
-        _CORRECT_CAUSE,
+        "overdue-former-crl",
+        Kind.PROBLEM,
+        "A former key of a CA cannot renew its CRL, which is overdue",
+        "Restore the key, or replace its certificates and remove its own certificate",
         is_about_host=False,
     ),
     Entry(
         "unshared-revocation",
-        Kind.ADVICE,
-        "The CRL of one key of a CA lacks a revocation of its other keys",
-        _CORRECT_CAUSE,
+        Kind.PROBLEM,
+        "A revocation has not reached the CRLs of all keys of its CA, so GnuTLS may accept that certificate",
+        "Correct the cause that the message names, and repeat the revocation",
         is_about_host=False,
     ),
     Entry(
@@ -80,71 +80,73 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "root-keeps-serial-number",
         Kind.ADVICE,
-        "A renewed root keeps its serial number, which NSS rejects while it has the old root",
+        "A root was renewed with the same serial number, which its certificates need. NSS imports it only in place of"
+        " the old root",
         "remove the old root there before you import this one",
     ),
     Entry(
         "root-changes-serial-number",
         Kind.ADVICE,
-        "A renewed root could not keep a serial number that its certificates may name",
+        "A root was renewed with a new serial number, as RFC 5280 demands. The old root stays valid for any "
+        "certificates of other tools that name the old number",
         "Reissue them, and until then have clients trust the old root too, which is kept in certificates/ in the "
         "state directory",
     ),
     Entry(
         "expiring-ca-path",
         Kind.ADVICE,
-        "One of several certification paths of a CA expires soon",
+        "One certification path of a CA expires soon, and another stays valid",
         "Once none needs this one, remove it from the file that issuer.authority.certificate names",
         is_about_host=False,
     ),
     Entry(
         "expiring-issuing-ca",
         Kind.ADVICE,
-        "A CA's certificate expires soon, or has expired",
+        "A CA's certificate expires soon, but is not overdue yet",
         "Renew it in the file that issuer.authority.certificate names, or configure a new CA, and have clients trust "
         "it",
         is_about_host=False,
     ),
     Entry(
+        "overdue-issuing-ca",
+        Kind.PROBLEM,
+        "An issuing CA's certificate is overdue or has expired, and the run has not renewed it",
+        "Renew it in the file that issuer.authority.certificate names, or configure a new CA, and have clients trust "
+        "it",
+        is_about_host=False,
+    ),
+    Entry(
+        "earlier-ca-certificate-lacks-limits",
+        Kind.PROBLEM,
+        "An intermediate CA has a new limit, but an earlier certificate without it is still valid",
+        "Revoke that certificate, and run `apply`",
+    ),
+    Entry(
         "unusable-issuing-ca",
         Kind.ADVICE,
-        "A CA's settings or certificate cannot be read",
+        "A CA's settings or certificate cannot be read. The run fails if it needs a certificate or a published CRL "
+        "from that CA",
         "Correct issuer.authority",
         is_about_host=False,
     ),
-    Entry("unknown-ca-host", Kind.ADVICE, "The inventory lacks the host of a CA", is_about_host=False),
     Entry(
-        "unusable-former-ca-key",
+        "unknown-ca-host",
         Kind.ADVICE,
-        "The note or the certificate of a CA's former key is unreadable, so that key cannot revoke",
-        "Restore the file from a backup",
+        "The inventory lacks the host of a CA, so Ansible connects to it by name. If that fails, so does the work "
+        "that needs the CA",
         is_about_host=False,
     ),
     Entry(
-        "unusable-former-ca-name",
-        Kind.ADVICE,
-        "The chain of a CA's former name is unreadable, so no CRL is signed under that name",
-        "Restore the file from a backup",
-        is_about_host=False,
-    ),
-    Entry(
-        "unread-ca-history",
-        Kind.ADVICE,
-        "The former keys or names of a CA could not be searched for",
-        _CORRECT_CAUSE,
-        is_about_host=False,
-    ),
-    Entry(
-        "unread-former-ca-records",
-        Kind.ADVICE,
-        "The records of another key of a CA cannot be read",
-        _CORRECT_CAUSE,
+        "unreadable-ca-history",
+        Kind.PROBLEM,
+        "A file of a CA's former keys or names is damaged or unreadable, so a CRL may be missing or incomplete",
+        "Restore the file from a backup, or make it readable",
         is_about_host=False,
     ),
     Entry(
         "new-ca-records",
         Kind.ADVICE,
-        "A CA starts its records",
+        "A CA starts its records, as on its first use. It signs no CRL that lacks a revocation which the vault notes",
         "If this CA has been used before, restore its records before you publish a CRL, which would lack the earlier "
         "revocations. Keep the directory between runs and back it up; in AWX or CI, set the CA's option records to a "
         "persistent directory",
@@ -153,7 +155,7 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "no-ca-records",
         Kind.ADVICE,
-        "A CA with a `crl_url` has no records, and is not known to have signed a CRL",
+        "A CA with a `crl_url` has no records yet, and nothing shows that it has ever signed a CRL",
         "If it has been used before, restore them; in AWX or CI, set the CA's option records to a persistent directory",
         is_about_host=False,
     ),
@@ -173,7 +175,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "relative-records-path",
         Kind.ADVICE,
-        "The option `records` of a CA on the controller is a relative path",
+        "The option `records` of a CA on the controller is a relative path, which works only from this directory. "
+        "Elsewhere, the CA refuses to start a CRL",
         "Set `records` to an absolute path",
         is_about_host=False,
     ),
@@ -186,15 +189,17 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "skipped-earlier-crl",
         Kind.ADVICE,
-        "A file that may be an earlier CRL of a CA is damaged or unreadable, and was not imported",
+        "A damaged file that may be an earlier CRL was not imported. The CA has its own CRL, and the run fails if "
+        "that lacks a revocation which the vault notes",
         "Replace the file with an intact copy, or move it out of the directory of the CA certificate",
         is_about_host=False,
     ),
     Entry(
         "unlistable-serial-number",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "An earlier CRL revokes a serial number that no new CRL can list",
-        "If those certificates have not expired, replace the CA",
+        "If those certificates have not expired, replace the CA. Then move that CRL out of the directory of the CA "
+        "certificate",
         is_about_host=False,
     ),
     Entry(
@@ -206,21 +211,23 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "late-revocations-not-noted",
         Kind.ADVICE,
-        "The vault could not note revocations that a new CRL lists",
+        "A new CRL is complete, but the vault could not note an earlier run's revocations, so reports still list "
+        "those certificates as unrevoked",
         _CORRECT_CAUSE,
         is_about_host=False,
     ),
     Entry(
         "shared-crl-url",
-        Kind.ADVICE,
-        "Certificates of two keys of a CA name the same `crl_url`",
+        Kind.PROBLEM,
+        "New certificates name the `crl_url` at which clients expect the CRL of the CA's former key",
         "Put `{key_id}` into `crl_url`, and renew the new key's certificates",
         is_about_host=False,
     ),
     Entry(
         "shared-issuer-name",
         Kind.ADVICE,
-        "A `crl_file` has the CRLs of several keys with one name, which Java and rustls cannot tell apart",
+        "A `crl_file` correctly has the CRLs of several keys with one name. That matters only if Java or rustls reads"
+        " it, which no run can check",
         "Add `{key_id}` to that CA's names",
         is_about_host=False,
     ),
@@ -234,7 +241,14 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "offline-ca-needed",
         Kind.ADVICE,
-        "The CRL or the certificate of an offline CA is due",
+        "The CRL or the certificate of an offline CA is due but not overdue yet, or no vault has its dates",
+        "Bring its host and key online, and run the printed command",
+        is_about_host=False,
+    ),
+    Entry(
+        "overdue-offline-ca",
+        Kind.PROBLEM,
+        "An offline CA is absent, and its CRL, its certificate or one that it must renew is overdue",
         "Bring its host and key online, and run the printed command",
         is_about_host=False,
     ),
@@ -254,18 +268,19 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "malformed-ca-copy",
         Kind.ADVICE,
-        "The vault's copy of a CA was not updated, because its host's report is malformed",
+        "A CA has done its work, but its report is malformed, so the vault keeps the earlier dates. Runs and reports "
+        "then find the CA due early, not late",
         is_about_host=False,
     ),
     Entry(
         "unrecorded-pki-engine",
         Kind.ADVICE,
-        "The vault could not record the mount of a PKI engine for the status",
+        "The vault could not record the mount of a PKI engine for the status. The next run tries again",
         is_about_host=False,
     ),
     Entry(
         "engine-crl-not-rebuilt",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "A PKI engine has revoked certificates, but has not rebuilt its CRL",
         "Have an administrator run `bao read MOUNT/crl/rotate`",
         is_about_host=False,
@@ -273,7 +288,7 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "revoked-without-reason",
         Kind.ADVICE,
-        "An ACME server has refused the reason of a revocation, and has revoked without one",
+        "An ACME server has revoked a certificate, but has not accepted the reason code",
         is_about_host=False,
     ),
     Entry(

@@ -37,57 +37,74 @@ ENTRIES: tuple[Entry, ...] = (
         "Remove the option. For a CA's key, you can allow it in the policy instead",
         is_acceptable=False,
     ),
-    Entry("kept-differing-key", Kind.ADVICE, "An existing key differs from its item, and `regenerate` keeps it"),
+    Entry(
+        "kept-differing-key",
+        Kind.ADVICE,
+        "An existing key differs from its item, and is kept as the item's `regenerate` asks",
+    ),
     Entry(
         "kept-ca-key",
         Kind.ADVICE,
-        "A CA's old key is kept",
+        "A CA's old key is kept on purpose, since it must still sign CRLs for its certificates",
         "Once no certificate depends on it, give it an item with `state: absent`",
     ),
     Entry(
         "kept-banned-ca-key",
         Kind.ADVICE,
-        "A CA's banned key is kept, because only a run that names it destroys it",
+        "A CA's banned key is replaced and signs nothing. Its file is kept on purpose, since a ban is unsigned: only "
+        "a run that names the key destroys it",
         "Run `compromise` for that key",
     ),
     Entry(
         "key-not-proven-dispensable",
         Kind.ADVICE,
-        "A key is kept, because nothing proves that it is dispensable",
+        "A key that is not in use is kept on purpose, because nothing proves that it is dispensable",
         "If it is, give it an item with `state: absent`",
     ),
     Entry(
         "kept-unchecked-key",
         Kind.ADVICE,
-        "A key is not removed, because it is not the one that the run has checked",
+        "A leftover key is kept on purpose, because it has changed since the run checked it. The next run decides anew",
         "Find out what has put it there, and run again",
     ),
     Entry(
         "key-without-delivered-copy",
-        Kind.ADVICE,
-        "A delivered key is kept on the station, because its export is no usable copy of it",
+        Kind.PROBLEM,
+        "A key is not delivered, and stays on the station, because its export is no usable copy of it",
         "Add an export that its owner can open",
     ),
     Entry(
         "reappeared-replaced-key",
         Kind.ADVICE,
-        "A key that a rotation has replaced is in use again",
+        "A restored backup has brought back a key that a rotation had replaced. It is not banned, and is renewed like"
+        " any other",
         "Replace it again",
     ),
-    Entry("unreadable-key-lists", Kind.ADVICE, "A search cannot read all of its host's lists of keys"),
+    Entry(
+        "unreadable-key-lists",
+        Kind.ADVICE,
+        "A search has marked its result as incomplete, because it cannot read a list of keys. An audit or incident "
+        "that uses the result fails",
+    ),
     Entry(
         "former-certificates-valid",
         Kind.ADVICE,
-        "A signing key has vanished and was generated anew, and the former key's certificates are still valid",
+        "A vanished signing key was generated anew, as on a rebuilt host. Nothing suggests a theft, so the former "
+        "key's certificates are left to expire",
         "Unless the former key is destroyed, run the printed `compromise` command",
     ),
     Entry(
         "untrusted-own-root",
         Kind.ADVICE,
-        "The root of a member's certificate is not in `keyops_trusted_roots`",
+        "A member trusts the listed roots, but its own certificate is from another. That is right if its peers have "
+        "other roots, which no run can check",
         "Add that root, or change the issuer",
     ),
-    Entry("trust-file-awaits-key", Kind.ADVICE, "A `ca_file` or `crl_file` is not written until its key exists"),
+    Entry(
+        "trust-file-awaits-key",
+        Kind.ADVICE,
+        "A `ca_file` or `crl_file` is not needed yet, because its key does not exist. It is written with the key",
+    ),
     Entry(
         "predicted-blocked-reload",
         Kind.ADVICE,
@@ -102,7 +119,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "kept-trust-entry",
         Kind.ADVICE,
-        "A root or CRL that its CA no longer reports stays, because valid certificates depend on it",
+        "A root or CRL of a listed CA's former key stays on purpose, because valid certificates depend on it. A CRL "
+        "that is overdue fails the run",
         "Have those replaced",
     ),
     Entry(
@@ -114,10 +132,14 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "dropped-trust-entry",
         Kind.ADVICE,
-        "A `ca_file` or `crl_file` loses an unexpired entry. A copy of the file is kept",
+        "A `ca_file` or `crl_file` loses an unexpired entry that the inventory no longer supplies. A copy of the file"
+        " is kept",
     ),
     Entry(
-        "outdated-trust-file", Kind.ADVICE, "A `ca_file` or `crl_file` keeps its entries for a CA that has not answered"
+        "outdated-trust-file",
+        Kind.ADVICE,
+        "A `ca_file` or `crl_file` keeps its valid entries for a CA that has not answered. The run fails if a CRL is "
+        "overdue, or in an incident",
     ),
     Entry(
         "overdue-trusted-crl",
@@ -128,30 +150,35 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "excluded-ca-host",
         Kind.ADVICE,
-        "Members get nothing from a CA whose host is compromised or retired",
+        "A CA whose host is compromised or retired is not asked, on purpose. A member that lists it as a root fails",
         "Replace that CA in the inventory",
         is_about_host=False,
     ),
     Entry(
-        "unrenewed-trusted-crl", Kind.ADVICE, "The CRL of a CA that members trust was not renewed", is_about_host=False
+        "unrenewed-trusted-crl",
+        Kind.ADVICE,
+        "A CA has not renewed its CRL, so members keep the last one. They fail once that is overdue",
+        is_about_host=False,
     ),
     Entry(
         "unsearched-ca-inventory",
         Kind.ADVICE,
-        "The inventory was not searched for the CAs whose CRLs are due",
+        "The inventory could not be searched for the CAs whose CRLs are due. The run fails once a CRL that is in use "
+        "is overdue",
         is_about_host=False,
     ),
     Entry(
         "ca-after-its-members",
         Kind.ADVICE,
-        "A CA's host is in a later batch than some of its members",
+        "A CA's host is in a later batch than some of its members, so the next run gives them any change of that CA",
         "List it first in keyops_hosts",
         is_about_host=False,
     ),
     Entry(
         "unread-people-ca",
         Kind.ADVICE,
-        "Members get nothing new from a CA that serves only people, and could not be read",
+        "Members keep their entries of a CA that serves only people, and could not be read. They fail once its CRL is"
+        " overdue, or in an incident",
         is_about_host=False,
     ),
     Entry(
@@ -169,12 +196,12 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "unread-receipt",
         Kind.ADVICE,
-        "A receipt on the host cannot be read, so it cannot show that a missing key was archived",
+        "A receipt on the host cannot be read, so the vault alone decides whether a missing key was archived",
     ),
     Entry(
         "trust-entry-for-unknown-host",
         Kind.ADVICE,
-        "Members keep a root or CRL on which only hosts outside the inventory depend",
+        "Members keep a root or CRL on purpose, because hosts outside the inventory may still depend on it",
         "If those hosts are gone, run `retire_host` for them",
         is_about_host=False,
     ),

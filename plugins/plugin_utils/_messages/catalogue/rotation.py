@@ -62,7 +62,7 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "renewal-awaits-offline-ca",
         Kind.ADVICE,
-        "A certificate is due, and its CA is offline",
+        "A certificate is due but not overdue yet, and its CA is offline",
         "Bring the CA's host and key online, and run `rotate`",
     ),
     Entry(

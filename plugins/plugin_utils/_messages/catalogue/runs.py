@@ -145,24 +145,32 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "ca-errand-failed",
         Kind.ADVICE,
-        "A CA has not done what other hosts asked for. They report the cause",
+        "A CA has not done what other hosts asked for. Each host that needs that work fails with the cause",
         is_about_host=False,
     ),
     Entry(
         "unused-crl-not-renewed",
         Kind.ADVICE,
-        "A CA has failed to renew a CRL, but no CRL that is known to be in use stays due",
+        "A CA has failed to renew a CRL that is not due, or that nothing is known to use",
         is_about_host=False,
     ),
     Entry(
         "crl-not-renewed-before-failure",
         Kind.ADVICE,
-        "A CRL was not renewed for a host that fails for another cause",
+        "A CRL was not renewed for a host that fails anyway, for another cause",
     ),
     Entry(
         "due-crl-without-ca",
         Kind.ADVICE,
-        "No declared CA that has answered has the key for a due CRL of delivered certificates",
+        "No declared CA that has answered has the key for a due CRL of delivered certificates. That CRL is not "
+        "overdue yet, or nothing is known to use it",
+        "Keep that CA declared, as an issuer or an item, until they have expired",
+        is_about_host=False,
+    ),
+    Entry(
+        "overdue-crl-without-ca",
+        Kind.PROBLEM,
+        "No declared CA that has answered has the key for an overdue CRL of delivered certificates",
         "Keep that CA declared, as an issuer or an item, until they have expired",
         is_about_host=False,
     ),
@@ -222,7 +230,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "due-crl-of-unknown-host",
         Kind.ADVICE,
-        "A due CRL was not renewed, and only hosts that the inventory lacks are known to use it",
+        "A due CRL was not renewed, but no host of this inventory uses it. The hosts that did may be gone; if not, "
+        "their own runs fail",
         "Run with the whole inventory, or retire those hosts",
         is_about_host=False,
     ),

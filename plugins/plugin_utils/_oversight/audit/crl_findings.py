@@ -10,12 +10,12 @@ have a severity above ``medium``.
 
 from __future__ import annotations
 
-import datetime
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from ....module_utils._base.formats import canonical, times
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._pki.ca import crl_dates
 from ....module_utils._protocol.archive_status import CaRow
 from ....module_utils._protocol.revoked_certificates import CaDates
 from ..._certificates import due_dates
@@ -29,8 +29,6 @@ from ..status import certificate_states
 from . import finding_kinds
 from .fleet_facts import Finding
 
-#: Half of the time that an offline CA has for its next CRL.
-_OFFLINE_CRL_NOTICE = datetime.timedelta(days=30)
 _UNSEEN_SEVERITY = "medium"
 
 
@@ -108,7 +106,8 @@ def _is_ceremony_overdue(ca: CaRow) -> bool:
     """Return whether an offline CA is needed, and its CRL is about to expire."""
     if not ca["needed_from"] or not ca["crl_expires"]:
         return False
-    return max(times.parse(ca["needed_from"]), times.parse(ca["crl_expires"]) - _OFFLINE_CRL_NOTICE) <= times.now()
+    due_time = times.parse(ca["needed_from"])
+    return crl_dates.compute_ceremony_overdue_time(due_time, times.parse(ca["crl_expires"])) <= times.now()
 
 
 def _find_crl_issuers(keys: Sequence[ObservedKey], in_use: Sequence[CertificateInUse]) -> set[str]:

@@ -104,7 +104,9 @@ class RenewCrl(CaErrand[None]):
         options = calls.CrlOptions(days=errands[0].days, create_crl=False)
         lists_revoked = any(errand.lists_revoked for errand in errands)
         publishes_crl = any(errand.publishes_crl for errand in errands)
-        entry = partial(revoked_certificates.run, lists_revoked=lists_revoked, publishes_crl=publishes_crl)
+        entry = partial(
+            revoked_certificates.renew_for_issuers, lists_revoked=lists_revoked, publishes_crl=publishes_crl
+        )
         result = supplies.call(calls.UPDATE_CRL, options, _select_settings(supplies, _CA_SETTINGS), entry)
         return [Answer(failure=result.failure)]
 

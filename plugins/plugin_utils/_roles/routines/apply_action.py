@@ -34,9 +34,6 @@ from .step_action import StepAction
 if TYPE_CHECKING:
     from ..._oversight.report.registered import Variables
 
-# Ansible's main process loads an action before it forks the task's workers, which run no exit handler.
-late_warnings.display_at_exit()
-
 
 class ApplyAction(StepAction, InventoryAction):
     """Take one step of the routine in apply.py."""

@@ -15,6 +15,7 @@ from ....module_utils._base.errors import HostError
 from ....module_utils._base.messages import Message
 from ..._ansible.ca_inventory import InventoryCa
 from ..._ansible.failures import Failure
+from ..._ansible.module_calls import CallResult
 from ..._certificates import ca_dependants, crl_renewals
 from ..._certificates.issuer_kinds import registry
 from ..._lifecycle.trust import delivered_crls
@@ -95,7 +96,7 @@ def renew_delivered(run: Run, issuers: Issuers, has_people: bool, has_exports: b
     if distinct and _is_used_crl_due(run, plan["due"], searches):
         return list(distinct.values())
     unneeded = [Message("unused-crl-not-renewed", failure.message, failure.remedy) for failure in distinct.values()]
-    run.report(*(unneeded or _list_missing_cas(plan["due"], searches)))
+    run.report(*(unneeded or _list_missing_cas(run, plan, searches)))
     return []
 
 
@@ -107,7 +108,7 @@ def _is_used_crl_due(run: Run, due: Mapping[str, str], searches: Iterable[_Searc
             remaining.difference_update(ticket.answer.reply["ca_ids"])
     if not remaining:
         return False
-    used = run.call(calls.LIST_USED_CRLS, calls.KeysOptions(keys=[]), "archiver", entry=key_services.list_used_crls)
+    used = _list_used(run)
     if used.failure or not remaining.isdisjoint(used.values["ca_ids"]):
         return True
     for ca_id, hosts in used.values["unknown_users"].items():
@@ -115,6 +116,10 @@ def _is_used_crl_due(run: Run, due: Mapping[str, str], searches: Iterable[_Searc
             consequence = f"Keys there need {due[ca_id]}, which is due and was not renewed"
             run.report(Message("due-crl-of-unknown-host", *presence.explain_unknown(hosts, consequence)))
     return False
+
+
+def _list_used(run: Run) -> CallResult[delivered_crls.UsedCrls]:
+    return run.call(calls.LIST_USED_CRLS, calls.KeysOptions(keys=[]), "archiver", entry=key_services.list_used_crls)
 
 
 def _ask_declared(run: Run, ca: InventoryCa, needed: list[str]) -> _Search:
@@ -128,15 +133,30 @@ def _describe_failure(host: str, certificate: object) -> str:
     return f"the CA {certificate} on {host or 'the controller'} cannot renew its CRL"
 
 
-def _list_missing_cas(due: Mapping[str, str], searches: Iterable[_Search]) -> list[Message]:
-    """Return a message for each due CRL whose key no CA that has answered has, and one for each absent CA."""
+def _list_missing_cas(run: Run, plan: delivered_crls.CrlPlan, searches: Iterable[_Search]) -> list[Message]:
+    """Return a message for each due CRL whose key no CA that has answered has, and one for each absent CA.
+
+    It is a problem if the CRL is overdue, and may be in use.
+    """
     replies = [ticket.answer.reply for _context, ticket in searches if ticket.answer.reply]
     found = {ca_id for reply in replies for ca_id in reply["ca_ids"]}
-    causes = [
-        f"Delivered certificates need {crl}, which is due, but no declared CA that has answered has that key"
-        for ca_id, crl in due.items()
-        if ca_id not in found
-    ]
-    if causes:
-        causes += [reply["absence"] for reply in replies if reply["absence"]]
-    return [Message("due-crl-without-ca", cause) for cause in causes]
+    missing = {ca_id: crl for ca_id, crl in plan["due"].items() if ca_id not in found}
+    overdue = missing.keys() & plan["overdue"]
+    if overdue:
+        used = _list_used(run)
+        if not used.failure:
+            overdue.intersection_update(used.values["ca_ids"])
+
+    reports = []
+    for ca_id, crl in missing.items():
+        state = "overdue" if ca_id in overdue else "due"
+        cause = (
+            f"Delivered certificates need {crl}, which is {state}, but no declared CA that has answered has that key"
+        )
+        if ca_id in overdue:
+            reports.append(Message("overdue-crl-without-ca", cause, place=ca_id))
+        else:
+            reports.append(Message("due-crl-without-ca", cause))
+    if missing:
+        reports += [Message("due-crl-without-ca", reply["absence"]) for reply in replies if reply["absence"]]
+    return reports

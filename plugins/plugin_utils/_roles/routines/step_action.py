@@ -11,12 +11,15 @@ from typing import Any, ClassVar
 
 from ....module_utils._base.errors import KeyopsError
 from ....module_utils._protocol.common import TaskResult
-from ..._ansible import misspelt_variables, module_runner, rotation_listeners
+from ..._ansible import late_warnings, misspelt_variables, module_runner, rotation_listeners
 from ..._ansible.failures import Failure
 from ..._ansible.lifecycle_action import LifecycleAction
 from ..._ansible.play_access import Entry, PlayAccess, StatResult
 from ..._state.vault.task_clients import TaskClients
 from . import routine
+
+# Ansible's main process loads an action before it forks the task's workers, which run no exit handler.
+late_warnings.display_at_exit()
 
 
 class CallingAction(LifecycleAction):

@@ -45,6 +45,13 @@ def find_due_crls(
     return due
 
 
+def find_overdue_crls(vault: Vault, ca_ids: Collection[str]) -> set[str]:
+    """Return the key identifiers of those of these CAs whose last known CRL is overdue."""
+    offline = find_offline(vault)
+    dates_by_id = observed_cas.read_all(vault, ca_ids)
+    return {ca_id for ca_id, dates in dates_by_id.items() if crl_dates.is_overdue(dates, ca_id in offline)}
+
+
 def list_on_host(vault: Vault, host: str) -> list[CaCopy]:
     """Return the copies of a host's CAs, without their banned former keys."""
     return [drop_banned(vault, copy) for copy in ca_copies.read_all(vault) if copy.host == host]

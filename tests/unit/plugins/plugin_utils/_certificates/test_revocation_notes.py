@@ -9,7 +9,7 @@ from unittest import mock
 
 import pytest
 from issuers.authorities import authority, create_csr
-from plays import story
+from plays import problem_ends, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import StateError, VaultUnavailable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
@@ -81,7 +81,11 @@ def test_a_forgotten_revocation_fails_an_issuance_until_the_records_are_restored
     assert ca_host.issue() and not ca_host.list_problems()
 
 
-def test_new_records_are_a_problem_if_the_vault_cannot_be_asked_for_earlier_ones(ca_host):
-    with mock.patch.object(known_cas, "has_had_crl", side_effect=VaultUnavailable("there is no reply")):
-        assert ca_host.issue() and ca_host.list_problems() == {"uncompared-ca-records"}
-    assert ca_host.issue() and not ca_host.list_problems()
+def test_new_records_are_a_problem_if_the_vault_cannot_be_asked_for_earlier_ones(ca_host, monkeypatch):
+    def issue_with_new_records():
+        shutil.rmtree(ca_host.records, ignore_errors=True)
+        assert ca_host.issue()
+
+    monkeypatch.setattr(known_cas, "has_had_crl", mock.Mock(side_effect=VaultUnavailable("there is no reply")))
+    issue = problem_ends.call(issue_with_new_records)
+    problem_ends.check("uncompared-ca-records", issue, "once the vault is", lambda _problem: monkeypatch.undo())

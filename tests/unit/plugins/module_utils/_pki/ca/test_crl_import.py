@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 from issuers import authorities
 from issuers.authorities import CaFiles, authority, verify_with_openssl
-from plays import story
+from plays import problem_ends, story
 from plays.story import openssl
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
@@ -91,6 +91,18 @@ def test_a_revoked_certificate_stays_revoked(ca: CaFiles, tmp_path: Path, form: 
     check = ("-crl_check", "-CRLfile", str(find_crl(ca)))
     assert "certificate revoked" in verify_with_openssl(ca.certificate, stolen, *check)
     assert "certificate revoked" not in verify_with_openssl(ca.certificate, done.results[0]["issued"], *check)
+
+
+def test_a_serial_number_that_no_crl_can_list_fails_the_import(ca: CaFiles, tmp_path: Path) -> None:
+    earlier = ca.folder / "earlier.crl"
+    earlier.write_bytes(write_crl(ca, {"7F" * 21: REVOKED_AT}))
+
+    def sign_first_crl() -> None:
+        shutil.rmtree(ca.folder / "ca-records", ignore_errors=True)
+        run("revoked_certificates", ca)
+
+    sign = problem_ends.call(sign_first_crl)
+    problem_ends.check("unlistable-serial-number", sign, "move that CRL", lambda _: earlier.rename(tmp_path / "moved"))
 
 
 def test_dates_reasons_and_the_number_are_kept(ca: CaFiles) -> None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from plays import story
+from plays import problem_ends, story
 from rotation.removal_site import PASSWORD, Site
 
 from ansible_collections.keyops.lifecycle.plugins.filter.retired_keys import retired_keys
@@ -62,10 +62,10 @@ def _describe_export(site: Site, name: str, items: list[dict], recipient: dict |
     return {**export, "password_to": {"certificate": certificate.read_text(), "dest": message}}
 
 
-def _deliver(site: Site, *exports: dict) -> str:
-    """Export and remove keys as the role deliver does, and return the removal's warnings."""
+def _deliver(site: Site, *exports: dict) -> None:
+    """Export and remove keys as the role deliver does."""
     rows = site.host.run("key_export", exports=list(exports), key_owner="owner")["results"]
-    return " ".join(site.remove_delivered(list(exports), rows)["warnings"])
+    site.remove_delivered(list(exports), rows)
 
 
 # --- It is banned
@@ -155,16 +155,16 @@ def test_a_confirmed_archive_does_not_cover_a_key_that_arrives_after_the_check(s
 
 @pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("way", ["password", "public key", "envelope"])
-def test_an_export_that_only_its_own_key_opens_is_no_copy(site, way):
+def test_an_export_that_only_its_own_key_opens_is_no_copy(site, way, reported):
     key_id = _add_key(site, destroy_unarchived=True)
-    warnings = _deliver(site, _describe_export(site, "mail", site.keys, site.keys[0], way))
+    _deliver(site, _describe_export(site, "mail", site.keys, site.keys[0], way))
     assert site.has(key_id)
-    assert "is no copy of it" in warnings
+    assert "is no copy of it" in str(reported)
 
 
 @pytest.mark.system
 @pytest.mark.parametrize("was_delivered", [False, True])
-def test_an_archived_key_that_opens_its_own_export_stays_unless_it_was_delivered_earlier(site, was_delivered):
+def test_an_archived_key_that_opens_its_own_export_stays_unless_it_was_delivered_earlier(site, was_delivered, reported):
     key_id = _add_key(site)
     site.archive()
     path = Path(site.keys[0]["key"])
@@ -177,7 +177,9 @@ def test_an_archived_key_that_opens_its_own_export_stays_unless_it_was_delivered
 
     export = _describe_export(site, "mail", site.keys, site.keys[0])
     for _run in range(2):
-        assert ("is no copy of it" in _deliver(site, export)) != was_delivered
+        reported.clear()
+        _deliver(site, export)
+        assert ("is no copy of it" in str(reported)) != was_delivered
         assert site.has(key_id) != was_delivered
 
 
@@ -186,8 +188,13 @@ def test_the_key_is_delivered_once_its_password_goes_to_another_key(site):
     key_id = _add_key(site, destroy_unarchived=True)
     _add_key(site, "card")
     mail, card = site.keys
-    _deliver(site, _describe_export(site, "mail", [mail], mail))
-    _deliver(site, _describe_export(site, "mail", [mail], card))
+    export = _describe_export(site, "mail", [mail], mail)
+
+    def choose_card(_problem):
+        export.update(_describe_export(site, "mail", [mail], card))
+
+    deliver = problem_ends.call(lambda: _deliver(site, export))
+    problem_ends.check("key-without-delivered-copy", deliver, "a key that the owner already has", choose_card)
     assert not site.has(key_id)
 
 
@@ -214,7 +221,9 @@ def test_other_options_do_not_make_a_copy_of_an_export_that_cannot_be_written_ag
     assert (site.has(archived), site.has(unarchived)) == (True, True)
     site.host.run("private_key", keys=[{**delivered[0], "state": "absent"}])
 
-    assert "another recipient" in _deliver(site, _describe_export(site, "both", delivered, card))
+    with messages.hold() as found:
+        _deliver(site, _describe_export(site, "both", delivered, card))
+    assert "another recipient" in str(found)
     assert site.has(unarchived)
 
 
