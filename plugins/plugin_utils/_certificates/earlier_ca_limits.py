@@ -53,7 +53,7 @@ def check(vault: Vault, location: str, key_id: str, limits: LimitOptions) -> lis
     wider = [certificate for certificate in certificates if lacking.get(certificate.digest)]
     if not wider or len(wider) == len(lacking):
         return []
-    revoked = certificate_standing.find_directly_revoked(vault, [Leaf(certificate.der) for certificate in wider])
+    revoked = certificate_standing.find_revoked(vault, [Leaf(certificate.der) for certificate in wider])
     return [_explain(location, found, lacking[found.digest]) for found in wider if Leaf(found.der) not in revoked]
 
 
