@@ -51,6 +51,7 @@ from .._custody.owners import declared_owners, export_owners, exported_addresses
 from .._state.ledger import (
     certificates_in_use,
     delivered_certificates,
+    former_card_keys,
     freeze_standing,
     host_claims,
     records,
@@ -58,7 +59,7 @@ from .._state.ledger import (
     standing,
     stored_shares,
 )
-from .._state.ledger.commands import format_rotation_option
+from .._state.ledger.commands import format_command, format_rotation_option, format_variable
 from .._state.vault.contract import Vault
 
 if TYPE_CHECKING:  # both are imported lazily below
@@ -97,9 +98,24 @@ def run(task: _Task) -> TaskResult:
     result = _export(task, owners)
     result["withheld"] = list(withheld)
     messages.report(*withheld.values())
+    _report_former_cards(task, owners)
     if result.get("failed"):
         raise HostFailed(result)
     return result
+
+
+def _report_former_cards(task: _Task, owners: Mapping[str, str]) -> None:
+    """Report the valid certificates of the cards that these exports' cards have replaced."""
+    # The option ``format`` names this kind of store.
+    holders = {owners[item["dest"]] for item in task.params["exports"] if item["format"] == "token"} - {task.host}
+    if task.vault is None or not holders:
+        return
+    for key_id, owner in former_card_keys.find(task.vault, task.host, holders).items():
+        cause = f"{owner} has a new card, but the certificate of the former card's key {key_id[:16]} is still valid"
+        variables = [format_variable("keyops_compromised_keys", key_id), "keyops_reason=REASON"]
+        text = f"While the new card is inserted, revoke it: {format_command(task.inventory, 'compromise', *variables)}"
+        remedy = offer(text, "run", playbook="compromise", keyops_compromised_keys=key_id, keyops_reason="REASON")
+        messages.report(Message("former-card-not-revoked", cause, remedy, key_id=key_id))
 
 
 def _add_owners(

@@ -64,6 +64,12 @@ ENTRIES: tuple[Entry, ...] = (
         "A delivery is complete, and its file has been taken or changed since. It is not written again",
     ),
     Entry(
+        "former-card-not-revoked",
+        Kind.PROBLEM,
+        "A person has a new card, but a certificate of the card that it replaces is still valid",
+        "Run `compromise` with the former card's key",
+    ),
+    Entry(
         "item-of-leaver-skipped",
         Kind.ADVICE,
         "An item gets no key and no certificate, because its owner's departure is recorded. If a service or a server "
