@@ -6,7 +6,8 @@
 
 A run that replaces or removes a key first notes that its location is free, and a rotation notes where the old key has
 moved. So a key was overwritten if another key directly follows it at its location, and it is not noted again later.
-A key that the host has had before or has recovered is not unknown: the operator has put it there.
+A key that the host has had before or has recovered is not unknown: the operator has put it there. But a key that a
+rotation has replaced returns with any older backup, so it counts as unknown.
 
 The notes are claims, so the result is only reported.
 """
@@ -24,11 +25,16 @@ from . import location_notes, replaced_keys
 
 @dataclass(frozen=True)
 class Overwrite:
-    """The key ``new_id`` has taken the location of the archived key ``former_id``."""
+    """The key ``new_id`` has taken the location of the archived key ``former_id``.
+
+    Attributes:
+        is_return: Whether the host has had ``new_id`` before.
+    """
 
     location: str
     former_id: str
     new_id: str
+    is_return: bool = False
 
 
 def find(vault: Vault, found: Mapping[str, Mapping[str, str]]) -> dict[str, list[Overwrite]]:
@@ -42,11 +48,14 @@ def find(vault: Vault, found: Mapping[str, Mapping[str, str]]) -> dict[str, list
     former_keys = [(host, overwrite.former_id) for host, overwrites in traced.items() for overwrite in overwrites]
     if not former_keys:
         return traced
-    rotated = replaced_keys.read(vault, former_keys)
-    return {
-        host: [overwrite for overwrite in overwrites if not rotated.includes(host, overwrite.former_id)]
-        for host, overwrites in traced.items()
-    }
+    returned = [(host, key.new_id) for host, overwrites in traced.items() for key in overwrites if key.is_return]
+    rotated = replaced_keys.read(vault, [*former_keys, *returned])
+
+    def is_unexplained(host: str, overwrite: Overwrite) -> bool:
+        is_unknown = not overwrite.is_return or rotated.includes(host, overwrite.new_id)
+        return is_unknown and not rotated.includes(host, overwrite.former_id)
+
+    return {host: [key for key in overwrites if is_unexplained(host, key)] for host, overwrites in traced.items()}
 
 
 def trace(history: Sequence[tuple[str, str]], found: Mapping[str, str]) -> list[Overwrite]:
@@ -60,20 +69,20 @@ def trace(history: Sequence[tuple[str, str]], found: Mapping[str, str]) -> list[
 
     key_ids: dict[str, str] = {}
     last_locations: dict[str, str] = {}
-    overwrites: dict[str, tuple[str, str]] = {}
+    overwrites: dict[str, tuple[str, str, bool]] = {}
     for location, key_id in [*history, *present]:
         former_id = key_ids.get(location, "")
         was_still_there = bool(former_id) and last_locations[former_id] == location
-        if was_still_there and key_id and key_id not in last_locations:
-            overwrites[former_id] = (location, key_id)
+        if was_still_there and key_id not in ("", former_id):
+            overwrites[former_id] = (location, key_id, key_id in last_locations)
         overwrites.pop(key_id, None)
         key_ids[location] = key_id
         last_locations[key_id] = location
 
     declared_as = {noted: declared for declared, noted in noted_at.items()}
     return [
-        Overwrite(declared_as[location], former_id, new_id)
-        for former_id, (location, new_id) in overwrites.items()
+        Overwrite(declared_as[location], former_id, new_id, is_return)
+        for former_id, (location, new_id, is_return) in overwrites.items()
         if location in declared_as and former_id not in found.values()
     ]
 

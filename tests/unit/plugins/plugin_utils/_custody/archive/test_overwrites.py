@@ -40,7 +40,7 @@ def note(vault, *key_ids):
     ],
 )
 def test_only_an_unknown_key_in_place_of_an_expected_one_is_an_overwrite(history, present, overwritten):
-    assert [key.former_id for key in overwrites.trace(history, {KEY: present})] == overwritten
+    assert [key.former_id for key in overwrites.trace(history, {KEY: present}) if not key.is_return] == overwritten
 
 
 def test_summaries_do_not_hide_an_overwrite():
