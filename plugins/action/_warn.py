@@ -17,7 +17,7 @@ from ..plugin_utils._messages import task_advice
 
 
 class ActionModule(LifecycleAction):
-    """Report the advice of a role's task."""
+    """Report the advice or problem of a role's task."""
 
     argument_spec = ARGUMENT_SPEC
     declared_guards = guards.Guards(destroys=(), policy=())

@@ -12,8 +12,8 @@ module: inventory_check
 short_description: "Internal: Find mistakes in the variables of a play's hosts"
 version_added: 1.0.0
 description:
-  - Reports unknown variables with the prefix C(keyops_), with the closest known name, and lists of keys that others
-    hide. These fail the run at its end. Also warns about a value of C(-e) that was cut at a space.
+  - Reports unknown variables with the prefix C(keyops_), with the closest known name, lists of keys that others
+    hide, and a value of C(-e) that was cut at a space. These fail the run at its end.
   - Runs on the controller only, and never shows the values of variables. Run it once for all hosts (C(run_once)).
   - The collection's roles and playbooks run this check last. If any host has C(keyops_strict), they also run it
     first, and such a host fails for its own mistakes before anything changes.

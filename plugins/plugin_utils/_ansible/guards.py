@@ -102,7 +102,7 @@ KEY = PolicyCheck(
     "A key is generated or kept",
     ("algorithms", *_STORAGE_RULES, "through_memory"),
     refuses=True,
-    exceptions="The mode of an existing file only warns if the item sets none, since the task does not change it.",
+    exceptions="If the item sets no mode, an existing file keeps its own, and the run fails at its end.",
 )
 WAIVER = PolicyCheck("A key may be destroyed without its archive", ("archive",), refuses=True)
 NO_ARCHIVE = PolicyCheck("A decryption key is not to be archived", ("archive",), refuses=True)
@@ -122,7 +122,7 @@ CA_KEY = PolicyCheck(
     "The key of a file or token CA signs a certificate",
     ("algorithms", *_STORAGE_RULES),
     refuses=True,
-    exceptions="Only an item's first certificate is refused, so that services keep working.",
+    exceptions="Only an item's first certificate is refused, so that services keep working. A renewal fails the run at its end.",
 )
 ARCHIVING = PolicyCheck(
     "A key is archived",

@@ -50,7 +50,7 @@ def _explain_idle_timers(jobs: str) -> Message:
         "keyops_schedule_jobs: the timer of these jobs will never start them, because their on_calendar matches no "
         f"future date: {jobs}"
     )
-    return Message("timer-never-starts", cause)
+    return Message("timer-never-starts", cause, place=jobs)
 
 
 def _explain_unreadable_input(output: str) -> Message:

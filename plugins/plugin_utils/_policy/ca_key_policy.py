@@ -35,16 +35,17 @@ def check_ca_key(option: object, name: str, location: str, facts: CaKeyFacts, is
     violations = policy_evaluation.evaluate_algorithm(policy, _USAGE, facts["algorithm"])
     violations += key_storage.evaluate(policy, _USAGE, location, facts["file"])
 
-    policy_enforcement.refuse_violations(
-        (name, replace(violation, remedy=f"{violation.remedy}, or set enforce: false for this rule until then"))
+    binding = [
+        replace(violation, remedy=f"{violation.remedy}, or set enforce: false for this rule until then")
         for violation in violations
-        if is_first and _is_binding(policy, violation)
-    )
-    return [
-        Message("ca-key-violates-policy", *violation.explain(name), place=location)
         if _is_binding(policy, violation)
-        else Message("ca-violates-advisory-rule", *violation.explain(name), place=location)
-        for violation in violations
+    ]
+    if is_first:
+        policy_enforcement.refuse_violations((name, violation) for violation in binding)
+    advisory = [violation for violation in violations if not _is_binding(policy, violation)]
+    return [
+        *(Message("ca-key-violates-policy", *violation.explain(name), place=location) for violation in binding),
+        *(Message("ca-violates-advisory-rule", *violation.explain(name), place=location) for violation in advisory),
     ]
 
 

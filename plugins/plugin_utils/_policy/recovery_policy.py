@@ -53,7 +53,7 @@ def check_destinations(option: object, destinations: Iterable[Destination]) -> O
         policy = policy_loading.load_policy(option)
     except PolicyError as error:
         cause = f"the recovery is not compared with the policy, which is invalid: {error.cause}"
-        return Outcome([Message("recovery-policy-invalid", cause, error.remedy)])
+        return Outcome([Message("unreadable-policy", cause, error.remedy)])
 
     found = []
     violations: dict[str, list[str]] = {}

@@ -103,7 +103,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         report.add(ReportRow(file=name, line=None, error=None) for name in plan.relay["unlisted"])
         result = report.finish(total)  # 3
 
-    report.report_unarchived()
+    report.report_unarchived(task.params["path"])
     failure = report.find_failure()
     return {**result, **failure.build_result()} if failure else result
 

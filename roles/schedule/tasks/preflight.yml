@@ -57,7 +57,7 @@
   loop_control:
     label: "{{ item.name }}"
 
-- name: Warn of a calendar date that never comes
+- name: Report a calendar date that never comes
   keyops.lifecycle._warn:
     id: timer-never-starts
     details:

@@ -6,6 +6,7 @@
 
 import pytest
 from faults.outside import key_id
+from plays import problem_ends
 from plays.project import Project
 
 pytestmark = pytest.mark.full
@@ -50,21 +51,34 @@ def test_a_problem_of_the_first_call_stops_no_later_call_batch_or_play(project):
 
 def test_a_selected_key_that_no_call_has_fails_the_play(project):
     project.add_role("shop", declare(project, "shop"), called="apply")
+    selections = [f"keyops_rotate_only={project.keys}/{name}.key" for name in ("shp", "shop")]
+    run = project.repeat(lambda: project.play("shop", arguments=("-e", selections[0])))
 
-    output = project.play("shop", arguments=("-e", f"keyops_rotate_only={project.keys}/shp.key")).require_failure()
+    problem_ends.check(
+        "selected-key-not-found", run, "Give the paths as in keyops_keys", lambda _problem: selections.pop(0)
+    )
 
-    assert "(selected-key-not-found)" in output
-    project.play("shop", arguments=("-e", f"keyops_rotate_only={project.keys}/shop.key")).require_success()
+
+def test_a_cut_extra_variable_fails_the_run_until_it_is_quoted(project):
+    project.hosts["web1"]["keyops_keys"] = declare(project, "www")
+    values = ["keyops_reason=disk failed", "keyops_reason='disk failed'"]
+    run = project.repeat(lambda: project.run("apply", "-e", values[0]))
+
+    problem_ends.check("extra-variable-cut", run, values[1], lambda _problem: values.pop(0))
 
 
 def test_a_variable_next_to_a_wrapper_fails_the_run_until_it_is_moved(project):
     project.hosts["web1"]["keyops_keys"] = declare(project, "www")
     ignored = project.write("group_vars/all.yml", {"keyops_rotate_ahead": "3d"})
+    of_import = {}
 
-    assert "(playbook-variable-ignored)" in project.run_imported("apply", {}).require_failure()
-    assert (project.keys / "www.pem").exists()
-    ignored.unlink()
-    project.run_imported("apply", {"keyops_rotate_ahead": "3d"}).require_success()
+    def move(_problem):
+        assert (project.keys / "www.pem").exists()
+        ignored.unlink()
+        of_import["keyops_rotate_ahead"] = "3d"
+
+    run = project.repeat(lambda: project.run_imported("apply", of_import))
+    problem_ends.check("playbook-variable-ignored", run, "the vars of import_playbook", move)
 
 
 def test_a_hidden_list_of_a_group_fails_the_run_until_each_has_its_own_name(project):
@@ -77,8 +91,10 @@ def test_a_hidden_list_of_a_group_fails_the_run_until_each_has_its_own_name(proj
         assert "web1: keyops_keys of the group web hides" in project.run(playbook).require_failure()
     assert (project.keys / "web.pem").exists()
 
-    write_groups("keyops_keys__{}".format)
-    project.run("apply").require_success()
+    run = project.repeat(lambda: project.run("apply"))
+    problem_ends.check(
+        "group-hides-key-list", run, "keyops_keys__mail", lambda _problem: write_groups("keyops_keys__{}".format)
+    )
     assert (project.keys / "mail.pem").exists()
 
 
@@ -89,29 +105,58 @@ def test_a_list_that_is_neither_added_nor_used_fails_the_run_until_the_other_is_
         "keyops_keys__web": declare(project, "web"),
         "keyops_keys": "{{ keyops_keys__web }}",
     }
-    assert "keyops_keys__mail is ignored" in project.run("apply").require_failure()
 
-    project.hosts["web1"] = {**mail, "web_keys": declare(project, "web"), "keyops_keys": "{{ web_keys }}"}
-    project.run("apply").require_success()
+    def rename(problem):
+        assert "keyops_keys__mail is ignored" in problem.text
+        project.hosts["web1"] = {**mail, "web_keys": declare(project, "web"), "keyops_keys": "{{ web_keys }}"}
+
+    problem_ends.check("key-list-ignored", project.repeat(lambda: project.run("apply")), "another prefix", rename)
     assert (project.keys / "mail.pem").exists()
 
 
 def test_a_list_that_a_role_does_not_pass_fails_the_play_until_it_does(project):
     project.add_role("shop", declare(project, "shop"), called="apply")
     project.write("roles/shop/tasks/main.yml", [APPLY])
-    assert "(key-list-not-passed)" in project.play("shop").require_failure()
 
-    project.add_role("shop", declare(project, "shop"), called="apply")
-    project.play("shop").require_success()
+    def pass_list(_problem):
+        project.add_role("shop", declare(project, "shop"), called="apply")
+
+    run = project.repeat(lambda: project.play("shop"))
+    problem_ends.check("key-list-not-passed", run, 'vars: {keyops_keys: "{{ shop_keyops_keys }}"}', pass_list)
 
 
 def test_a_list_of_a_role_that_hides_the_inventorys_fails_the_play_until_it_is_renamed(project):
     project.hosts["web1"]["keyops_keys"] = declare(project, "www")
     hiding = project.write("roles/shop/vars/main.yml", {"keyops_keys": declare(project, "shop")})
     project.write("roles/shop/tasks/main.yml", [APPLY])
-    assert "(role-hides-key-list)" in project.play("shop", tasks=[APPLY]).require_failure()
 
-    hiding.unlink()
-    project.add_role("shop", declare(project, "shop"), called="apply")
-    project.play("shop", tasks=[APPLY]).require_success()
+    def rename(_problem):
+        hiding.unlink()
+        project.add_role("shop", declare(project, "shop"), called="apply")
+
+    run = project.repeat(lambda: project.play("shop", tasks=[APPLY]))
+    problem_ends.check("role-hides-key-list", run, "rename it to shop_keyops_keys", rename)
     assert (project.keys / "www.pem").exists()
+
+
+def test_two_roles_that_declare_one_key_differently_fail_the_play_until_each_has_its_own(project):
+    (item,) = declare(project, "host")
+    project.add_role("shop", [item])  # unlike provision, apply refuses the second item
+    project.add_role("wiki", [{**item, "names": ["wiki.example.com"]}])
+
+    def separate(_problem):
+        project.add_role("wiki", declare(project, "wiki"))
+
+    problem_ends.check("roles-share-key", project.repeat(lambda: project.play("shop", "wiki")), "of its own", separate)
+
+
+@pytest.mark.needs("systemd")
+def test_a_timer_that_never_starts_fails_the_play_until_its_date_is_corrected(project):
+    job = {"name": "nightly", "on_calendar": "*-02-30"}
+    project.variables.update(keyops_schedule_jobs=[job], keyops_schedule_with="systemd", keyops_schedule_packages=[])
+    task = {"ansible.builtin.import_role": {"name": "keyops.lifecycle.schedule", "tasks_from": "preflight.yml"}}
+    run = project.repeat(lambda: project.play(tasks=[task]))
+
+    problem_ends.check(
+        "timer-never-starts", run, "Correct on_calendar", lambda _problem: job.update(on_calendar="daily")
+    )

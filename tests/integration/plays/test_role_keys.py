@@ -105,7 +105,7 @@ def test_a_roles_vars_hide_the_inventorys_list_only_from_other_calls(project, fi
     assert ("keyops_keys in vars/ of the role old applies to the whole play" in result.text) == is_hidden
 
 
-def test_several_roles_share_the_fact_of_recipients_and_are_warned_of_a_common_key(project):
+def test_several_roles_share_the_fact_of_recipients_and_fail_for_a_common_key(project):
     add_vault(project)
     project.hosts["web1"] = {}
     project.variables["keyops_strict"] = True
@@ -115,9 +115,7 @@ def test_several_roles_share_the_fact_of_recipients_and_are_warned_of_a_common_k
         project.add_role(name, [identity, tls])
     show = {"debug": {"msg": "FACT {{ ansible_facts.keyops_age_recipients | map('basename') | join(' ') }}"}}
 
-    text = project.play("shop", "wiki", post_tasks=[show]).require_success()
+    text = project.play("shop", "wiki", post_tasks=[show]).require_failure()
 
     assert "FACT shop.txt wiki.txt" in text
-    # ansible-core 2.16 wraps a warning, also within a path.
-    warning = f"the roles shop and wiki declare {project.keys}/host.key differently"
-    assert warning.replace(" ", "") in text.replace(" ", "")
+    assert f"the roles shop and wiki declare {project.keys}/host.key differently" in text

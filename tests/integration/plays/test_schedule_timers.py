@@ -45,14 +45,6 @@ def run_role_tasks(directory: Path, file: str, variables: dict, **environment: s
     return run_play(directory, {"hosts": "localhost", "vars": variables, "tasks": [task]}, **environment)
 
 
-@pytest.mark.needs("systemd")
-def test_a_calendar_date_that_never_comes_is_only_a_warning(tmp_path: Path) -> None:
-    dates = {"nightly": "daily", "impossible": "*-02-30", "past": "2020-01-01"}
-    jobs = [{"name": name, "on_calendar": date} for name, date in dates.items()]
-    variables = {"keyops_schedule_jobs": jobs, "keyops_schedule_with": "systemd", "keyops_strict": True}
-    assert "matches no future date: impossible, past." in run_role_tasks(tmp_path, "preflight.yml", variables)
-
-
 @pytest.mark.parametrize("service_manager", ["systemd", "sysvinit"])
 def test_a_change_to_cron_stops_the_timer_if_systemd_runs(tmp_path: Path, service_manager: str) -> None:
     (tmp_path / "systemctl").write_text(SYSTEMCTL)

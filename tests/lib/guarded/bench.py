@@ -12,15 +12,18 @@ import shutil
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
+from unittest import mock
 
 from agents import lost_quorum
 from hsm import token_scene, tokens
 from issuers import authorities
 from luks import luks_images
 from plays import story
+from plays.problem_ends import CallVerdict
 from simulation.player import modules, runs
 from simulation.player.templating import Variables
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_problems
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.rotation import actions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
@@ -114,6 +117,14 @@ class Bench:
         task_variables = Variables({**own, "hostvars": _HostVariables(site.hosts)})
         call = modules.Call(site, f"keyops.lifecycle.{action}", options, task_variables, {}, check_mode, None)
         return modules.run(call)
+
+    def judge(self, action: str, options: dict, variables: dict | None = None) -> CallVerdict:
+        """Run one task that must not fail, and return how its run would end."""
+        problems = []
+        with mock.patch.object(run_problems, "add", lambda *found: problems.append(run_problems.describe(*found))):
+            result = self.run(action, options, variables)
+        assert not result.get("failed"), result["msg"]
+        return CallVerdict(not problems, problems)
 
     def use_token(self) -> dict:
         """Give the host a SoftHSM token, and return the item of a signing key on it."""

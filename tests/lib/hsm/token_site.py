@@ -12,6 +12,7 @@ from pathlib import Path
 
 from guarded.bench import Bench
 from plays import story
+from plays.problem_ends import CallVerdict
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from hsm import token_scene
@@ -44,6 +45,10 @@ class TokenSite(Bench):
 
     def provision(self, **options: object) -> dict:
         return self.succeed("provision", keys=[self.item], issuer=self.issuer, **self.archiving, **options)
+
+    def apply(self, variables: dict) -> CallVerdict:
+        """Apply the item with these variables of the host, and return how the run would end."""
+        return self.judge("apply", {"keys": [self.item], "issuer": self.issuer, **self.archiving}, variables)
 
     def rotate(self, key_id: str) -> dict:
         """Replace the key with this ID, if it is still in use."""

@@ -176,11 +176,13 @@ def fill_archive(archive: Archive, owners: int) -> dict[str, ExpectedRow]:
 
 
 def build_acceptances(archive: Archive, expected: dict[str, ExpectedRow]) -> list[dict[str, str]]:
-    """Return the entries of ``keyops_audit_accepted`` for the files whose passwords are wrong."""
+    """Return the entries of ``keyops_audit_accepted`` for the files with wrong passwords and the dual-use keys."""
     expiry = str(datetime.date.today() + datetime.timedelta(days=30))
     entry = {"id": "import-file-does-not-open", "reason": "the password is lost", "expires": expiry}
     names = [name for name, row in expected.items() if row.state == "accepted"]
-    return [{**entry, "place": str(archive.directory / name)} for name in names]
+    reason = "the old archive is kept"
+    dual_use = {**entry, "id": "import-has-dual-use-keys", "place": str(archive.directory), "reason": reason}
+    return [dual_use, *({**entry, "place": str(archive.directory / name)} for name in names)]
 
 
 def read_report(path: Path) -> list[dict[str, str]]:

@@ -10,12 +10,16 @@ import os
 import re
 import subprocess
 import sys
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
+from unittest import mock
 
 import yaml
 from cryptography import x509
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import remedies
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.run_problems import Problem
 from plays.local_play import CHECKOUT
 
 #: Python's sleep fails under libfaketime 0.9.10.
@@ -28,6 +32,26 @@ class Result:
 
     status: int
     text: str
+
+    @property
+    def succeeded(self) -> bool:
+        """Whether Ansible has exited with status 0."""
+        return self.status == 0
+
+    @property
+    def message(self) -> str:
+        """The end of the output."""
+        return self.text[-4000:]
+
+    @property
+    def problems(self) -> list[Problem]:
+        """The problems that follow the recap, each with its ID, its text and the entry that would accept it."""
+        problems = []
+        for text in self.text.partition("PLAY RECAP")[2].split("[ERROR]: ")[1:]:
+            lines, label, entry = text.strip().partition(remedies.ACCEPTANCE_LABEL)
+            problem_id = re.findall(r"\(([a-z-]+)\) Remedy: ", lines)[0]
+            problems.append(Problem("", problem_id, "", [lines], label + entry, []))
+        return problems
 
     def require_success(self) -> str:
         """Return the output of a run that must have succeeded."""
@@ -111,6 +135,15 @@ class Project:
     def run_file(self, playbook: Path, *arguments: str) -> Result:
         """Run one of the team's playbooks."""
         return self._run(str(playbook), *arguments)
+
+    def repeat(self, run: Callable[[], Result]) -> Callable[[dict], Result]:
+        """Return a runner for ``problem_ends``, which adds its variables to the inventory for one run."""
+
+        def run_with(added: dict) -> Result:
+            with mock.patch.dict(self.variables, added):
+                return run()
+
+        return run_with
 
     def _run(self, *arguments: str) -> Result:
         self.write_inventory()

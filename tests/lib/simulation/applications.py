@@ -48,11 +48,18 @@ class Application:
     def run(self, playbook: str, succeeds: bool = True, check_mode: bool = False, **variables: object) -> Outcome:
         if playbook == "retire_host":
             self.simulation.world.prove_once()
-        site = self.simulation.world.build_site()
-        site.hosts["host1"]["keyops_keys"] = [self.item, *self.other_items]
-        outcome = playbooks.play(site, Run(playbook, variables, check_mode=check_mode))
+        outcome = self.play(Run(playbook, variables, check_mode=check_mode))
         assert outcome.succeeded == succeeds, outcome.screen + outcome.message
         return outcome
+
+    def play(self, run: Run) -> Outcome:
+        site = self.simulation.world.build_site()
+        site.hosts["host1"]["keyops_keys"] = [self.item, *self.other_items]
+        return playbooks.play(site, run)
+
+    def archive(self, variables: dict) -> Outcome:
+        """Run ``archive``, whether or not it succeeds."""
+        return self.play(Run("archive", variables))
 
     def list_archived(self) -> list[str]:
         """Return the names of the files whose keys the vault has."""

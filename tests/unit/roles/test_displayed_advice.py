@@ -11,8 +11,8 @@ import subprocess
 import pytest
 
 TASKS = [
-    {"keyops.lifecycle._warn": {"id": "timer-never-starts", "details": {"jobs": "nightly"}}},
-    {"keyops.lifecycle._warn": {"id": "timer-never-starts", "details": {"jobs": "confidential"}}, "no_log": True},
+    {"keyops.lifecycle._warn": {"id": "job-input-unreadable", "details": {"output": "nightly"}}},
+    {"keyops.lifecycle._warn": {"id": "job-input-unreadable", "details": {"output": "confidential"}}, "no_log": True},
     {"keyops.lifecycle._report": {"msg": ["Code: 123456"]}},
     {"keyops.lifecycle._report": {"msg": "confidential"}, "no_log": True},
 ]

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import codecs
+import datetime
 import itertools
 import json
 import re
@@ -17,6 +18,7 @@ from pathlib import Path
 import pytest
 import yaml
 from key_files import converted_keys
+from plays import problem_ends
 from plays.summaries import summarize
 from simulation import drill
 from simulation.faults import Fault
@@ -85,6 +87,11 @@ class Fleet:
     def write(self, content):
         self.path.touch(0o600)
         self.path.write_bytes(content)
+
+    def accept_unarchived_lines(self):
+        expires = str((self.world.clock.now() + datetime.timedelta(days=90)).date())
+        entry = {"id": "unarchived-age-identity", "place": str(self.path), "reason": "on a card", "expires": expires}
+        self.host.variables["keyops_audit_accepted"] = [entry]
 
     def adopt(self, count):
         self.write(b"".join(tool("age-keygen") for _count in range(count)))
@@ -223,9 +230,9 @@ def test_a_lost_identity_is_given_up_or_replaced(fleet):
 def test_retention_removes_only_what_a_rotation_has_replaced(fleet):
     first = tool("age-keygen")
     rest = (b"# caf\xe9\n" + PLUGIN + tool("age-keygen")).replace(b"\n", b"\r\n").rstrip()
-    fleet.write(codecs.BOM_UTF8 + first * 2 + rest)
-    screen = fleet.change("archive").screen
-    assert "line 8 is a plugin identity" in screen and "byte order mark" in screen
+    fleet.write(first * 2 + rest)
+    fleet.accept_unarchived_lines()
+    fleet.change("archive")
     replaced, adopted = fleet.key_ids
     fleet.run("rotate", keyops_rotate_key_ids=[replaced], keyops_rotate_keep="30d")
     assert fleet.key_ids[1:] == [replaced, adopted]
@@ -336,7 +343,7 @@ def test_a_host_is_retired_once_every_identity_is_archived(fleet):
     fleet.write(fleet.path.read_bytes() + tool("age-keygen") + PLUGIN)
     assert fleet.locate(1) in [row["place"] for row in fleet.audit()]
     fleet.fail("retire_host", fleet.locate(1), **HOST)
-    fleet.run("archive")
+    fleet.fail("archive", "plugin identity")
     assert "plugin identity" in fleet.run("retire_host", **HOST).screen
     assert not list_secrets(fleet.path) and PLUGIN in fleet.path.read_bytes()
 
@@ -380,8 +387,9 @@ def test_a_host_shares_again_after_recovering_the_successor(fleet, rotations):
 @pytest.mark.parametrize("first", [POST_QUANTUM, PLUGIN], ids=["post-quantum", "plugin"])
 def test_an_unsupported_first_identity_hides_the_recipients_and_prevents_rotation(fleet, first):
     fleet.write(b"# in use\n" + first + tool("age-keygen"))
-    outcome = fleet.run("provision")
-    assert "no recipient is announced" in outcome.screen and fleet.recipients[0] not in outcome.output
+    outcome = fleet.fail("provision", "no recipient is announced")
+    fleet.accept_unarchived_lines()
+    assert fleet.recipients[0] not in outcome.output
     assert fleet.simulation.ledger.observe().vault.is_archived(fleet.key_ids[0])
     fleet.fail("rotate", "line 2 is in use", keyops_rotate_key_ids=fleet.key_ids)
     assert list(fleet.path.parent.iterdir()) == [fleet.path]
@@ -395,6 +403,7 @@ def test_an_unsupported_first_identity_hides_the_recipients_and_prevents_rotatio
 def test_nothing_is_added_above_an_unsupported_first_identity(fleet):
     secrets = fleet.adopt(2)
     fleet.write(POST_QUANTUM + fleet.path.read_bytes())
+    fleet.accept_unarchived_lines()
     fleet.lose(secrets[0])
     fleet.run("request", **HOST)
     assert "line 1 stays the identity in use" in fleet.run("recover", **HOST, **fleet.approve()).screen
@@ -413,6 +422,7 @@ def test_nothing_is_added_above_an_unsupported_first_identity(fleet):
 def test_identities_below_an_unsupported_one_can_be_removed(fleet):
     secrets = fleet.adopt(2)
     fleet.write(POST_QUANTUM + fleet.path.read_bytes())
+    fleet.accept_unarchived_lines()
     items = fleet.host.variables["keyops_keys"]
     items.append({"key": fleet.locate(0), "state": "absent"})
     fleet.change("provision")
@@ -431,6 +441,7 @@ def test_identities_below_an_unsupported_one_can_be_removed(fleet):
 def test_a_stolen_identity_below_an_unsupported_one_is_removed(fleet, count):
     secrets = fleet.adopt(count)
     fleet.write(POST_QUANTUM + fleet.path.read_bytes())
+    fleet.accept_unarchived_lines()
     settings = {"keyops_compromised_keys": fleet.key_ids[:1], "keyops_reason": "stolen"}
     fleet.play("compromise", check_mode=True, **settings)
     assert list_secrets(fleet.path) == secrets
@@ -577,3 +588,30 @@ def test_a_stolen_identity_is_recovered_outside_its_file(fleet):
     fleet.run("recover", keyops_request_id=request_id, keyops_recover_into={"folder": str(directory)}, **HOST)
     assert list_secrets(directory / f"{key_ids[0]}.key") == [secret]
     assert secret not in list_secrets(fleet.path)
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("playbook", ["apply", "archive"])
+def test_an_unsupported_identity_is_a_problem_and_the_others_are_archived(fleet, playbook):
+    supported = tool("age-keygen")
+    fleet.write(supported + PLUGIN)
+    fleet.fail(playbook, "line 4 is a plugin identity")
+    assert fleet.simulation.ledger.observe().vault.is_archived(fleet.key_ids[0])
+
+    problem_ends.check(
+        "unarchived-age-identity",
+        lambda added: fleet.play(playbook, **added),
+        "Move that line",
+        lambda _problem: fleet.write(supported),
+    )
+
+
+@pytest.mark.system
+def test_a_file_that_age_refuses_is_a_problem(fleet):
+    content = tool("age-keygen")
+    fleet.write(codecs.BOM_UTF8 + content)
+    fleet.fail("apply", "byte order mark")
+
+    problem_ends.check(
+        "malformed-age-file", lambda _added: fleet.play("apply"), "without one", lambda _problem: fleet.write(content)
+    )

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from faults.outside import key_id
 from issuers.new_fleet import NewFleet, build_issuer, verifies
+from plays import problem_ends
 from plays.project import list_names
 from simulation import exit_table
 from simulation.player.runs import Run
@@ -150,11 +151,18 @@ def test_a_move_to_a_new_ca_with_new_names_takes_one_order(site, ca_host):
     assert not site.succeed().changed
 
 
-@pytest.mark.full
-def test_regenerate_is_ignored_with_a_warning(site):
+@pytest.mark.system
+def test_regenerate_is_a_problem_and_replaces_no_key(site):
     before = site.read_files()
     site.www["regenerate"] = "always"
-    assert "apply ignores regenerate: always" in site.succeed().screen
+    assert not site.apply().succeeded
+
+    problem_ends.check(
+        "regenerate-ignored-by-apply",
+        lambda _added: site.apply(),
+        "Set regenerate: fail",
+        lambda _problem: site.www.update(regenerate="fail"),
+    )
     assert site.read_files() == before
 
 
@@ -255,5 +263,5 @@ def test_an_unencrypted_file_is_first_advised_to_use_old_passphrase(site):
     outcome = site.apply()
 
     assert "It is not overwritten" in outcome.message and "Remedy: To encrypt the file" in outcome.message
-    assert "idempotence" not in outcome.message
+    assert "idempotence" not in outcome.failures[0]["msg"]
     assert "apply ignores regenerate: full_idempotence" in outcome.screen

@@ -15,8 +15,9 @@ import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ed25519, rsa
 from faults.outside import key_id
-from plays import story
+from plays import problem_ends, story
 from simulation.applications import HOST, Application
+from simulation.player.runs import Run
 from simulation.services import PASSPHRASE
 from simulation.steps import agents
 
@@ -56,22 +57,23 @@ def list_problems(app, playbook="archive"):
 def test_a_missing_directory_fails_only_archive(app):
     app.directory.rmdir()
     assert "enc-*.pem has matched 0 key(s) on 1 host(s)." in app.run("apply", keyops_strict=True).screen
-    assert list_problems(app) == ["pattern-directory-missing"]
-    app.directory.mkdir()
+    problem_ends.check("pattern-directory-missing", app.archive, "application", lambda _problem: app.directory.mkdir())
     assert "host(s) had nothing to archive" in app.run("archive").screen
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("playbook", ["archive", "apply"])
 def test_a_link_fails_the_run_until_an_item_has_its_key(app, playbook):
     (app.directory / "enc-current.pem").symlink_to(app.write("enc-01.pem"))
     (app.directory / "enc-dangling.pem").symlink_to("nothing")
     app.run(playbook)
     (app.directory / "enc-02.pem").symlink_to(app.write("data/key-2.pem"))
-    assert list_problems(app, playbook) == ["pattern-skips-keys"]
     app.run(playbook, keyops_on_refusal="skip")
 
-    app.other_items.append({**app.item, "key": str(app.directory / "data"), "match": "key-*.pem"})
-    app.run(playbook)
+    def add_item(_problem):
+        app.other_items.append({**app.item, "key": str(app.directory / "data"), "match": "key-*.pem"})
+
+    problem_ends.check("pattern-skips-keys", lambda added: app.play(Run(playbook, added)), "item", add_item)
     assert app.list_archived() == ["enc-01.pem", "key-2.pem"]
 
 

@@ -14,7 +14,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import x25519
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, pkcs12
-from plays import story
+from plays import problem_ends, story
 from rotation.scheduling import read_objects
 from simulation.applications import HOST, Application
 from simulation.services import PASSPHRASE
@@ -325,3 +325,38 @@ def test_overwritten_identities_of_a_match_are_no_finding(app):
         app.run("archive")
 
     assert "KL031" not in app.run("audit").screen
+
+
+@pytest.mark.system
+def test_an_undeclared_format_is_a_problem_until_the_item_has_it(app, pair):
+    write_keystore(app, "enc-1.p12", pair)
+    problem_ends.check(
+        "recovery-changes-format", app.archive, "Set format: pkcs12", lambda _problem: app.item.update(format="pkcs12")
+    )
+
+
+@pytest.mark.system
+def test_another_alias_is_a_problem_until_it_is_removed(app, pair):
+    write_keystore(app, "enc-1.p12", pair)
+    app.item.update(format="pkcs12", alias="other")
+    problem_ends.check("recovery-changes-alias", app.archive, "Remove alias", lambda _problem: app.item.pop("alias"))
+
+
+@pytest.mark.system
+def test_legacy_ciphers_are_a_problem_until_the_item_has_their_profile(app, pair):
+    builder = PrivateFormat.PKCS12.encryption_builder().key_cert_algorithm(pkcs12.PBES.PBESv1SHA1And3KeyTripleDESCBC)
+    legacy = builder.hmac_hash(hashes.SHA1()).build(PASSPHRASE.encode())
+    write(app, "enc-1.p12", pkcs12.serialize_key_and_certificates(b"enc", *pair, None, legacy))
+    app.item.update(format="pkcs12", passphrase=PASSPHRASE)
+    problem_ends.check(
+        "recovery-changes-ciphers", app.archive, "profile: legacy", lambda _problem: app.item.update(profile="legacy")
+    )
+
+
+@pytest.mark.system
+def test_a_passphrase_for_unencrypted_der_is_a_problem_until_it_is_removed(app, pair):
+    write(app, "enc-1", pair[0].private_bytes(Encoding.DER, PrivateFormat.PKCS8, NoEncryption()))
+    app.item["passphrase"] = PASSPHRASE
+    problem_ends.check(
+        "recovery-encrypts-file", app.archive, "without passphrase", lambda _problem: app.item.pop("passphrase")
+    )

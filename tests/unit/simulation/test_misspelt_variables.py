@@ -10,8 +10,11 @@ from pathlib import Path
 
 import pytest
 from faults.outside import key_id
+from plays import problem_ends
 from plays.counted_fleet import CountedFleet
+from simulation.player import playbooks
 from simulation.player.runs import Outcome, Run
+from simulation.player.templating import mark_templates
 
 pytestmark = pytest.mark.system
 
@@ -114,3 +117,73 @@ def test_a_station_serves_no_new_person_but_replaces_a_lost_device(staff_site) -
     del staff_site.staff.station.variables["keyops_polcy"]
     assert staff_site.run().succeeded
     assert staff_site.list_parcels(joiner)
+
+
+def repeat_apply(fleet: CountedFleet) -> problem_ends.Runner:
+    return lambda added: play(fleet, "apply", **added)
+
+
+def test_an_unknown_variable_is_a_problem_until_it_is_renamed(fleet: CountedFleet) -> None:
+    variables = fleet.hosts["host0"]
+    variables["keyops_polcy"] = "default"
+
+    def rename(_problem: object) -> None:
+        variables["keyops_policy"] = variables.pop("keyops_polcy")
+
+    problem_ends.check("unknown-variable", repeat_apply(fleet), "keyops_policy", rename)
+
+
+def test_an_owner_that_is_a_number_is_a_problem_until_it_is_quoted(fleet: CountedFleet) -> None:
+    variables = fleet.hosts["idle"] = {"keyops_key_owner": 750}  # a module may refuse it for a host with keys
+
+    problem_ends.check(
+        "unquoted-key-owner",
+        repeat_apply(fleet),
+        "quotes",
+        lambda _problem: variables.update(keyops_key_owner="750"),
+    )
+
+
+def test_an_invalid_acceptance_is_a_problem_until_it_is_corrected(fleet: CountedFleet) -> None:
+    today = datetime.date.today()
+    entry = {"id": "unknown-variable", "host": "host0", "reason": "ours"}
+    entry["expires"] = str(today + datetime.timedelta(days=400))
+    fleet.shared["keyops_audit_accepted"] = [entry]
+
+    problem_ends.check(
+        "invalid-acceptance", repeat_apply(fleet), "an earlier date", lambda _problem: entry.update(expires=str(today))
+    )
+
+
+@pytest.fixture
+def station(staff_site) -> dict:
+    """The variables of a station that has served one person."""
+    staff_site.supply()
+    return staff_site.staff.station.variables
+
+
+def repeat_people(staff_site) -> problem_ends.Runner:
+    return lambda added: playbooks.play(staff_site.simulation.world.build_site(), Run("people", added))
+
+
+def test_an_optional_variable_with_an_undefined_value_is_a_problem(staff_site, station: dict) -> None:
+    station["keyops_people_lost_device"] = mark_templates("{{ lost }}")
+
+    def give_default(_problem: object) -> None:
+        station["keyops_people_lost_device"] = mark_templates("{{ lost | default('') }}")
+
+    problem_ends.check("undefined-optional-variable", repeat_people(staff_site), "default('')", give_default)
+
+
+def test_a_staff_list_that_is_undefined_everywhere_is_a_problem(staff_site, station: dict) -> None:
+    site = staff_site.simulation.world.build_site()
+    (variables,) = [variables for variables in site.hosts.values() if "keyops_people" in variables]
+    people = variables["keyops_people"]
+    variables["keyops_people"] = mark_templates("{{ staff }}")
+
+    problem_ends.check(
+        "staff-list-undefined",
+        lambda added: playbooks.play(site, Run("people", added)),
+        "Define that value",
+        lambda _problem: variables.update(staff=people),
+    )

@@ -7,6 +7,7 @@
 from pathlib import Path
 
 import pytest
+from plays import problem_ends, story
 from simulation.checks.passphrases import has_passphrase
 from simulation.player import playbooks
 from simulation.player.runs import Run
@@ -113,3 +114,41 @@ def test_an_unsuitable_option_is_refused(simulation, options, text):
     host = simulation.world.add_host()
     item = {"key": str(host.keys_dir / "a.key"), "usage": "key_agreement", "old_passphrase": "", **options}
     assert f"old_passphrase: {text}" in play_unchecked(simulation, "rotate", keyops_keys=[item]).message
+
+
+@pytest.mark.parametrize("remedy", ["old_passphrase", "move the file"])
+def test_an_old_key_with_a_former_passphrase_is_a_problem(simulation, host, remedy):
+    item = host.items["mail"]
+    key = Path(item["key"])
+    old_id = simulation.state.find_key(item["key"]).key_id
+    item.update(passphrase=PASSPHRASE, old_passphrase=item.get("passphrase", ""))
+    assert play_unchecked(simulation, "apply", keyops_rotate_key_ids=[old_id]).succeeded
+    old_file = Path(f"{key}.{old_id[:16]}")
+    forgotten = old_file.read_bytes()
+    request_change(item)
+    assert play_unchecked(simulation, "apply").succeeded
+    del item["old_passphrase"]
+    old_file.write_bytes(forgotten)
+
+    def follow_remedy(_problem):
+        if remedy == "old_passphrase":
+            item["old_passphrase"] = PASSPHRASE
+        else:
+            old_file.rename(host.disk / "forgotten.key")
+
+    problem_ends.check(
+        "unreadable-old-key", lambda added: play_unchecked(simulation, "apply", **added), remedy, follow_remedy
+    )
+
+
+def test_an_old_key_that_neither_passphrase_opens_stops_no_change(simulation, host):
+    item = host.items["www"]
+    old_file = Path(f"{item['key']}.{'0' * 16}")
+    old_file.touch(0o600)
+    old_file.write_bytes(story.openssl("genpkey", "-algorithm", "ed25519", "-aes256", "-pass", "pass:a third one"))
+    request_change(item)
+
+    outcome = play_unchecked(simulation, "apply")
+
+    assert {(problem.id, problem.place) for problem in outcome.problems} == {("unreadable-old-key", str(old_file))}
+    assert is_changed(item) and not outcome.has_failed_task

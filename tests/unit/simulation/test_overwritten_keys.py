@@ -10,6 +10,9 @@ from pathlib import Path
 import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
+from plays import problem_ends
+from simulation import pki
+from simulation.player import playbooks
 from simulation.player.runs import Run
 from simulation.remedies import registry
 from simulation.services import OTHER_PASSPHRASE
@@ -131,3 +134,42 @@ def test_replacement_that_the_operator_asked_for_is_not_reported(simulation, cha
         expected = location_notes.find_expected(vault, "host1")
     assert expected and not location_notes.list_superseded(expected), "idle runs would read the whole history"
     assert audit(simulation) == []
+
+
+@pytest.mark.parametrize("remedy", ["lost: replace", pytest.param("request", marks=pytest.mark.full)])
+def test_a_key_that_a_backup_has_overwritten_is_a_problem_with_an_end(simulation, remedy):
+    item, former_id = archive_application_key(simulation)
+    backup = Path(item["key"]).read_bytes()
+    succeed(simulation, "rotate", keyops_rotate_key_ids=[former_id])
+    Path(item["key"]).write_bytes(backup)
+    fail(simulation, "apply")
+
+    def follow_remedy(problem):
+        if remedy == "request":
+            step = next(step for step in problem.remedies if step["action"] == "recover")
+            registry.HANDLERS["recover"](simulation, {**step, "from": problem.host}, Run("apply"))
+        else:
+            item["lost"] = "replace"
+            succeed(simulation, "apply")
+            del item["lost"]
+
+    problem_ends.check(
+        "archived-key-overwritten", lambda added: simulation.run(Run("archive", added)), remedy, follow_remedy
+    )
+    assert Path(item["key"]).read_bytes() == backup
+
+
+def test_an_old_key_that_cannot_be_archived_is_a_problem_until_it_is_moved(simulation):
+    item, _key_id = archive_application_key(simulation)
+    path = Path(item["key"])
+    unknown = path.with_name("unknown.key")
+    write_key({**item, "key": str(unknown)})
+    public_key = serialization.load_pem_private_key(unknown.read_bytes(), OTHER_PASSPHRASE.encode()).public_key()
+    old_file = unknown.rename(f"{path}.{pki.compute_key_id(public_key)[:16]}")
+
+    problem_ends.check(
+        "old-key-refused",
+        lambda added: playbooks.play(simulation.world.build_site(), Run("archive", added)),
+        "move the key",
+        lambda _problem: old_file.rename(path.parent.parent / "kept.key"),
+    )

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 from issuers.new_fleet import build_issuer
+from plays import problem_ends
 from plays.counted_fleet import CountedFleet
 from simulation.clock import Clock
 from simulation.player.runs import Run
@@ -72,5 +73,9 @@ def test_an_existing_key_is_a_problem_and_its_certificate_is_renewed(fleet, cloc
 
     assert {problem.id for problem in outcome.problems} == {"secret-in-collection"}
     assert Path(item["key"]).read_bytes() == key and Path(item["certificate"]).read_bytes() != certificate
-    stray.rename(tmp_path / "www")
-    assert apply(fleet).succeeded
+    problem_ends.check(
+        "secret-in-collection",
+        lambda _added: apply(fleet),
+        "move the secrets",
+        lambda _problem: stray.rename(tmp_path / "www"),
+    )

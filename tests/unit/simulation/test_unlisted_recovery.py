@@ -12,6 +12,7 @@ from unittest import mock
 
 import pytest
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
+from plays import problem_ends
 from simulation import pki
 from simulation.player import playbooks, project
 from simulation.player.runs import Run
@@ -270,3 +271,25 @@ def test_a_retirement_removes_the_keys_of_a_play_outside_the_audited_paths(simul
 
     assert retired.succeeded, retired.message
     assert not list(directory.glob("data.key*")) and "Not found" not in retired.screen
+
+
+def test_a_requested_key_whose_destination_is_taken_fails_apply_until_that_is_free(simulation):
+    (item,) = declare(simulation, "data")
+    assert play(simulation, "apply", {}, keyops_keys=[item]).succeeded
+    old_id = read_key_id(item)
+    assert play(simulation, "apply", {"keyops_rotate_key_ids": [old_id]}, keyops_keys=[item]).succeeded
+    old_file = Path(f"{item['key']}.{old_id[:16]}")
+    old_file.unlink()
+    selection = {"keyops_request_keys": [{"key_id": old_id, "key": str(old_file)}]}
+    assert play(simulation, "request", {**REQUEST, **selection}, keyops_keys=[item]).succeeded
+    agents.exchange_letters(simulation, rounds=1)
+    old_file.touch(0o600)
+    old_file.write_bytes(Path(item["key"]).read_bytes())
+
+    problem_ends.check(
+        "requested-key-obstructed",
+        lambda added: play(simulation, "apply", {"keyops_apply_recover": True, **added}, keyops_keys=[item]),
+        "Free the destination",
+        lambda _problem: old_file.unlink(),
+    )
+    assert read_key_id({"key": old_file}) == old_id

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from faults.outside import key_id
+from plays import problem_ends
 from plays.counted_fleet import CountedFleet
 from simulation.player import playbooks
 from simulation.player.runs import Run, Site, describe_scheduled_run
@@ -67,9 +68,13 @@ def test_a_host_that_its_own_task_has_ended_fails_the_run_until_the_task_is_corr
     assert '"verdict": {"done": 5, "failed": 0, "unreachable": 0, "postponed": 0, "unfinished": 1}' in outcome.output
     assert [row["host"] for row in outcome.artifacts["keyops_result"]["failed_keys"]] == ["host0"]
 
-    (fleet.directory / "corrected.yml").write_text(json.dumps([{"ansible.builtin.debug": {}, "when": False}]))
-    fleet.hosts["host0"]["keyops_rotation_notify"] = str(fleet.directory / "corrected.yml")
-    assert fleet.measure(Run("rotate")).outcome.succeeded
+    def use_when(_problem):
+        (fleet.directory / "corrected.yml").write_text(json.dumps([{"ansible.builtin.debug": {}, "when": False}]))
+        fleet.hosts["host0"]["keyops_rotation_notify"] = str(fleet.directory / "corrected.yml")
+
+    problem_ends.check(
+        "hosts-ended-by-own-tasks", lambda added: fleet.measure(Run("rotate", added)).outcome, "when", use_when
+    )
 
 
 @pytest.mark.parametrize("playbook", ["rotate", "apply"])

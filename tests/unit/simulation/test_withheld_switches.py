@@ -10,6 +10,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from plays import problem_ends
 from simulation.player.runs import Run
 from simulation.runner import Manner
 from simulation.steps.ssh import add_ssh_files
@@ -93,3 +94,21 @@ def test_a_banned_key_is_replaced_despite_a_loss(simulation):
     assert not outcome.succeeded and simulation.state.find_key(item["key"]) is not stolen
     derived = subprocess.run(["ssh-keygen", "-y", "-f", item["key"]], capture_output=True, text=True, check=True)
     assert public.read_text().split() == derived.stdout.split()
+
+
+def test_a_key_without_its_ssh_certificate_fails_only_the_run_that_has_replaced_it(simulation):
+    item = provision(simulation)
+    incident = {"keyops_reason": "stolen"}
+    is_signed_by_hand = []
+
+    def report_theft(added):
+        """The problem is about one replacement, so each run needs another theft."""
+        if not is_signed_by_hand:
+            add_ssh_files(item["key"])
+            incident["keyops_compromised_keys"] = [simulation.state.find_key(item["key"]).key_id]
+        return simulation.run(Run("compromise", {**incident, **added}))
+
+    def sign_by_hand(_problem):
+        is_signed_by_hand.append(add_ssh_files(item["key"]))
+
+    problem_ends.check("less-usable-key-in-use", report_theft, "by hand", sign_by_hand)

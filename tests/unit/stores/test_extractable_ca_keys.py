@@ -149,7 +149,7 @@ def test_the_option_is_ignored_for_a_key_file(site):
 
 
 @pytest.mark.full
-def test_a_yubihsm_gets_no_first_key_that_its_backup_omits_unasked(tmp_path):
+def test_a_yubihsm_gets_no_first_key_that_its_backup_omits_unasked(tmp_path, reported):
     host = story.Scene(tmp_path).machine("ca1")
     with devices.yubihsm(tmp_path) as device:
         host.store = device.store
@@ -157,13 +157,14 @@ def test_a_yubihsm_gets_no_first_key_that_its_backup_omits_unasked(tmp_path):
         item.update(names=["Root"], certificate=str(host.folder / "root.pem"))
         options = {"keys": [item], "issuer": "self_signed", "policy": ALLOWED, "key_owner": "owner"}
 
-        def count_warnings(module: str, **more: object) -> int:
+        def count_problems(module: str, **more: object) -> int:
+            reported.clear()
             result = host.run(module, **options, **more)
             assert not result.get("failed"), result["msg"]
-            return sum("no backup can include" in warning for warning in result["warnings"])
+            return len({message for message in reported if message.id == "ca-successor-without-backup"})
 
         def rotate() -> int:
-            return count_warnings("rotate", key_ids=[get_key_id(host.run("provision", **options))])
+            return count_problems("rotate", key_ids=[get_key_id(host.run("provision", **options))])
 
         for check_mode in (True, False):
             with pytest.raises(OptionError, match="undecided-ca-backup"):
@@ -171,10 +172,10 @@ def test_a_yubihsm_gets_no_first_key_that_its_backup_omits_unasked(tmp_path):
         assert not device.list_objects("key")
 
         item["extractable"] = False
-        assert [count_warnings("provision"), rotate()] == [0, 0]
+        assert [count_problems("provision"), rotate()] == [0, 0]
 
         del item["extractable"]
-        assert count_warnings("provision") == 0
+        assert count_problems("provision") == 0
         assert rotate() == 1
         assert not any(key.is_exportable for key in device.list_objects("key"))
 

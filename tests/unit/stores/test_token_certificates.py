@@ -15,11 +15,10 @@ from faults import durable_steps
 from hsm import tokens
 from hsm.token_site import TokenSite, get_key_id
 from pkcs11.exceptions import DeviceMemory
-from plays import story
+from plays import problem_ends, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import new_objects
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_problems
 
 
 def store_by_hand(site: TokenSite, key_id: str, label: str) -> None:
@@ -62,27 +61,18 @@ def test_an_outdated_certificate_on_the_token_is_a_problem_whose_remedy_works(tm
     def refuse(*_arguments: object) -> None:
         raise DeviceMemory
 
-    def apply() -> str:
-        """Return the problems of one run."""
-        problems = []
-        monkeypatch.setattr(run_problems, "add", lambda _host, message, *_more, **_options: problems.append(message))
-        site.succeed("apply", keys=[site.item], issuer=site.issuer, **site.archiving)
-        return str(problems)
-
     site = TokenSite(tmp_path, "signature")
     key_id = get_key_id(site.provision())
     store_by_hand(site, key_id, "alias")
     monkeypatch.setattr(new_objects, "create", refuse)
     assert site.renew()["changed"] and not site.has_current_certificate("alias")
 
-    for _run in range(2):
-        problems = apply()
-        assert "outdated-certificate-on-token" in problems and "with the token's own tools" in problems
+    def use_own_tools(_problem: object) -> None:
+        site.token.tool("--delete-object", "--type", "cert", "--label", "alias")
+        if remedy == "replace":
+            store_by_hand(site, key_id, "alias")
 
-    site.token.tool("--delete-object", "--type", "cert", "--label", "alias")
-    if remedy == "replace":
-        store_by_hand(site, key_id, "alias")
-    assert apply() == "[]"
+    problem_ends.check("outdated-certificate-on-token", site.apply, "with the token's own tools", use_own_tools)
 
 
 @pytest.mark.full

@@ -39,8 +39,8 @@ _OTHERS = 0x20
 def inherit(target: int, directory: int, path: str, mode: int) -> None:
     """Give an open file the attributes of the one at ``path`` in an open directory, which it will replace, if any.
 
-    What cannot be copied causes a warning: a CRL or a report must still be written. The SELinux label is left to
-    ``selinux_labels``.
+    What cannot be copied is a problem, but no error: a CRL or a report must still be written. The SELinux label is
+    left to ``selinux_labels``.
     """
     name = os.path.basename(path)
     try:

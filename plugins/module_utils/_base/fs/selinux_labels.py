@@ -23,7 +23,7 @@ from typing import Callable, Optional
 
 from .. import messages
 from ..messages import Message
-from ..remedies import Remedy
+from ..remedies import offer
 
 #: Returns the type that the policy gives a path and a file type (``stat.S_IFREG``, ``stat.S_IFDIR``), or None.
 TypeLookup = Callable[[str, int], Optional[str]]
@@ -193,7 +193,7 @@ def _report_refusal(directory: int, name: str, label: str | None, reason: str) -
     wanted = _get_type(label)
     file = os.path.join(path, name)
     cause = f"{file} did not get the SELinux type {wanted} ({reason}), so a confined service may be unable to read it"
-    remedy = Remedy(f"As root, set it with chcon -t {wanted}, and check the other files in {path}")
+    remedy = offer(f"As root, set it with chcon -t {wanted}, and check the other files in {path}", "correct")
     messages.report(Message("selinux-label-refused", cause, remedy, place=file))
 
 

@@ -3,7 +3,7 @@
 
 """Find and examine the old keys (predecessors) that rotations have left, so that they follow a change of agents.
 
-A predecessor never fails the task: one that cannot be examined is named in a warning.
+A predecessor never fails the task: one that cannot be examined is a problem of the run.
 """
 
 from __future__ import annotations
@@ -16,11 +16,13 @@ from ..._base import messages, remedies
 from ..._base.errors import KeyopsError
 from ..._base.host_task import HostTask
 from ..._base.messages import Message
-from ..._base.remedies import Remedy
+from ..._base.remedies import offer
 from ..._protocol.key_archive import KeyItem, Options
 from ..rotation import rotation_files
 from .examined_keys import ExaminedKey, examine_keys
 from .store import OpenStores, StoreOpener, open_stores
+
+_CORRECT_CAUSE = offer("Correct that, and run this again", "correct")
 
 
 def build_predecessor_item(item: KeyItem, key: str, certificate: str | None) -> KeyItem:
@@ -48,9 +50,10 @@ def find_predecessors(items: Sequence[KeyItem], stores: OpenStores, listed_key_i
         try:
             old_keys = list(stores.get(item).examine_predecessors(item))
         except (KeyopsError, OSError) as error:
-            cause = f"{item['key']}: its old keys are not archived to the current groups: {error}"
-            steps = Remedy(steps=error.remedy.steps) if isinstance(error, KeyopsError) else remedies.NONE
-            messages.report(Message("old-keys-not-examined", cause, steps, place=item["key"]))
+            reason = error.cause if isinstance(error, KeyopsError) else error
+            cause = f"{item['key']}: its old keys are not archived to the current groups: {reason}"
+            remedy = error.remedy if isinstance(error, KeyopsError) else remedies.NONE
+            messages.report(Message("unreadable-old-key", cause, remedy or _CORRECT_CAUSE, place=item["key"]))
             continue
 
         for key, key_id in old_keys:
@@ -76,7 +79,7 @@ def examine_predecessors(
             examined, _unexamined = examine_keys(subtask, stores, expected=expected)
     except KeyopsError as error:
         cause = f"{len(old_items)} old key(s) are not archived to the current groups: {error.cause}"
-        messages.report(Message("old-keys-not-examined", cause, error.remedy, place=old_items[0]["key"]))
+        messages.report(Message("unreadable-old-key", cause, error.remedy or _CORRECT_CAUSE, place=old_items[0]["key"]))
         return []
     return [(index, key) for (index, _item), key in zip(found, examined) if key.evidence]
 

@@ -24,7 +24,7 @@ from ..._base.formats import age_locations
 from ..._base.fs import safe_files
 from ..._base.messages import Message
 from ..._base.model import PrivateKey
-from ..._base.remedies import Remedy, offer
+from ..._base.remedies import offer
 from ..._pki.keys import pem_causes, reference
 from ..._pki.keys.containers import age
 
@@ -66,22 +66,25 @@ class IdentityFile:
     def report_unusable_lines(self) -> None:
         """Report unsupported lines, and what this collection reads although age does not."""
         path = self.path
-        for text in self.describe_unsupported():
-            messages.report(Message("unarchived-age-identity", f"{text}; it is kept, and is NOT archived", place=path))
-        if self.unsupported_in_use and self.keys:
-            number = self.unsupported_in_use.number
-            cause = f"{path}: no recipient is announced, because the identity in use is in line {number}"
-            messages.report(Message("unannounced-age-recipient", cause, place=path))
-        if any(line.problem == age.COMMENTED_OUT for line in self.lines):
-            cause = f"{path}: an archived identity counts as lost while it is commented out"
-            messages.report(Message("commented-age-identity", cause, Remedy("remove the #"), place=path))
+        messages.report(*(self._explain_unarchived(line) for line in self.lines if line.problem))
         if self.file and self.file.content.startswith(codecs.BOM_UTF8):
             cause = f"{path}: age refuses its byte order mark"
-            messages.report(Message("malformed-age-file", cause, Remedy("save the file without one"), place=path))
+            messages.report(
+                Message("malformed-age-file", cause, offer("save the file without one", "correct"), place=path)
+            )
         for line in self.lines:
             if not line.text.startswith(b"#") and line.text.strip() != line.text.rstrip(b"\r\n"):
                 cause = f"{path}: age refuses the spaces in line {line.number}"
-                messages.report(Message("malformed-age-file", cause, Remedy("remove them"), place=path))
+                messages.report(Message("malformed-age-file", cause, offer("remove them", "correct"), place=path))
+
+    def _explain_unarchived(self, line: age.Line) -> Message:
+        cause = f"{self.path}: line {line.number} is {line.problem}; it is kept, and is NOT archived"
+        if line == self.unsupported_in_use:
+            cause += ". It is the identity in use, so no recipient is announced"
+        text = "Move that line to a file without an item, and back that file up yourself"
+        if line.problem == age.COMMENTED_OUT:
+            text = "Remove the #. If the identity is not needed, delete that line"
+        return Message("unarchived-age-identity", cause, offer(text, "correct"), place=self.path)
 
     def check_writable(self, owner: str | None = None, group: str | None = None, created: Sequence[str] = ()) -> None:
         """Raise FileError unless the file can be written once the directories ``created`` exist."""

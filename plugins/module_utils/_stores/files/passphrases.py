@@ -30,7 +30,7 @@ from ..._base.host_task import FlowResult, HostTask
 from ..._base.locations.location import build_predecessor_name, build_successor_name
 from ..._base.messages import Message
 from ..._base.remedies import offer
-from ..._lifecycle.key_access import key_bundles
+from ..._lifecycle.key_access import key_bundles, unreadable_old_keys
 from ..._lifecycle.key_access.key_files import MAX_KEY_FILE_SIZE, check_new_passphrase, path_in_errors
 from ..._lifecycle.rotation import rotation_files, rotation_lock
 from ..._pki.keys import file as key_file
@@ -97,8 +97,7 @@ def _plan(change: Change, old_files: rotation_files.PredecessorFiles) -> list[_R
         try:
             rewrites.append(_plan_file(path, change, base_path))
         except KeyUnreadable as error:
-            cause = f"{error.cause}. It is named like a key of {key_path}, and is left as it is"
-            messages.report(Message("unchanged-old-passphrase", cause, error.remedy, place=path))
+            unreadable_old_keys.report(path, key_path, error)
     rewrites.append(key_in_use)
 
     by_path: dict[str, _Rewrite] = {}

@@ -20,7 +20,7 @@ from ..._base.locations.location import KeyLocation, build_predecessor_name, bui
 from ..._base.messages import Message
 from ..._base.remedies import offer
 from ..._lifecycle.certification import certificate_files
-from ..._lifecycle.key_access import key_bundles, key_removal
+from ..._lifecycle.key_access import key_bundles, key_removal, unreadable_old_keys
 from ..._lifecycle.key_access.key_files import (
     MAX_KEY_FILE_SIZE,
     choose_next_protection,
@@ -90,8 +90,7 @@ class FileRotation(RotatingStore):
                 with explain_passphrase_change(rotation.item["passphrase"]):
                     key = read_key(path, rotation.item["passphrase"])
             except WrongPassphrase as error:
-                cause = f"{error.cause}. It is named like an old key of {rotation.location}, and is left alone"
-                messages.report(Message("unreadable-old-key", cause, error.remedy, place=path))
+                unreadable_old_keys.report(path, rotation.location, error)
                 continue
             except (KeyUnreadable, FileError):
                 key = None

@@ -9,14 +9,13 @@ import os
 import re
 from collections.abc import Iterator
 
-from ..._base import messages
 from ..._base.errors import KeyNotFound, KeyopsError, OptionError, StateError
 from ..._base.locations.location import KeyLocation, build_predecessor_name, build_rotation_base
-from ..._base.messages import Message
 from ..._base.model import KeyFacts
 from ..._base.playbook_names import PROVISION
 from ..._base.remedies import offer
 from ..._lifecycle.archiving.store import SealingJob, SealingStore
+from ..._lifecycle.key_access import unreadable_old_keys
 from ..._lifecycle.key_access.key_files import explain_passphrase_change
 from ..._lifecycle.key_access.key_reader import KeyReader
 from ..._pki.keys import reference
@@ -79,8 +78,7 @@ class KeyFiles(SealingStore):
                     with explain_passphrase_change(item["passphrase"]):
                         facts = self._old_key_reader.read_facts(path, item["passphrase"])
                 except KeyopsError as error:
-                    cause = f"an old key cannot be read, so its archive is not checked or updated: {error.cause}"
-                    messages.report(Message("unreadable-old-key", cause, error.remedy, place=path))
+                    unreadable_old_keys.report(path, item["key"], error)
                     continue
                 if facts is not None and path == build_predecessor_name(stem, facts.key_id):
                     yield path, facts.key_id

@@ -263,7 +263,7 @@ class TokenStorage(GeneratingStore):
         can_unwrap = get_pair(existing).private.attributes.get("unwrap")
         if not get_options(spec).unwrap or can_unwrap is not False or existing.receipt is None:
             return []
-        remedy = Remedy("Rotate it; or remove it and recover it again with this option")
+        remedy = offer("Remove the option. If the key must unwrap, rotate it, or remove and recover it", "correct")
         return [Message("key-cannot-unwrap", f"{spec.key}: unwrap: the key cannot unwrap", remedy, place=spec.key)]
 
     def needs_adjustment(self, spec: KeySpec, existing: ExistingKey) -> bool:

@@ -111,10 +111,11 @@ def report_missing_pss(token: OpenToken, spec: KeySpec, key: ExistingKey) -> Non
         return
     cause = f"{spec.key}: the token cannot make RSA-PSS signatures with this new key, so TLS 1.3 will fail with it"
     remedy = offer(f"For TLS, set algorithm: ec-p256 and run {ROTATE.playbook}", "correct")
+    place = KeyLocation.parse(spec.key).without_rotation_suffix  # so one acceptance also covers the successors
     if spec.usage == "authentication":
-        messages.report(Message("tls-key-without-pss", cause, remedy, spec.key, key.facts.key_id))
+        messages.report(Message("tls-key-without-pss", cause, remedy, place, key.facts.key_id))
     else:
-        messages.report(Message("token-key-without-pss", cause, remedy, spec.key, key.facts.key_id))
+        messages.report(Message("token-key-without-pss", cause, remedy, place, key.facts.key_id))
 
 
 def lacks_pss(token: OpenToken, private: TokenObject) -> bool:

@@ -43,7 +43,7 @@ def report_ignored_option(spec: KeySpec) -> None:
             f"{spec.key}: extractable has no effect, because through_memory imports the key as unextractable. The "
             "vendor's backup may omit it, but the agents can recover it from its archive"
         )
-        messages.report(Message("ignored-extractable", cause, Remedy("remove extractable"), place=spec.key))
+        messages.report(Message("imported-key-unextractable", cause, Remedy("remove extractable"), place=spec.key))
 
 
 def _get_presealing(spec: KeySpec) -> Presealing:

@@ -13,7 +13,7 @@ from ..._base import messages
 from ..._base.errors import OptionError
 from ..._base.locations.location import KeyLocation
 from ..._base.messages import Message
-from ..._base.remedies import Remedy, offer
+from ..._base.remedies import offer
 from ..._lifecycle.generation.store import ExistingKey, KeySpec
 from ..._lifecycle.key_access.open_tokens import OpenToken
 from .generation_options import get_options, get_pair
@@ -38,7 +38,7 @@ def check_new_key(token: OpenToken, spec: KeySpec) -> None:
         cause = f"{spec.key} was not generated: no backup could include this CA key, because {reason}"
         raise Message("undecided-ca-backup", cause, remedy + decline, place=spec.key).build_error(OptionError)
     cause = f"{spec.key}: no backup can include this new CA key, because {reason}"
-    rotate = Remedy(f"{remedy.text}, and rotate the key again{decline}")
+    rotate = remedy + f", and rotate the key again{decline}"
     messages.report(Message("ca-successor-without-backup", cause, rotate, place=spec.key))
 
 
@@ -51,4 +51,4 @@ def report_unextractable(spec: KeySpec, key: ExistingKey | None) -> None:
         "vendor's backup may omit it"
     )
     remedy = offer("If the key is older than the option, rotate it; otherwise remove the option", "correct")
-    messages.report(Message("unextractable-ca-key", cause, remedy, spec.key.partition("?")[0], key.facts.key_id))
+    messages.report(Message("ignored-extractable", cause, remedy, spec.key.partition("?")[0], key.facts.key_id))

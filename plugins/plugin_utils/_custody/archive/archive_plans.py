@@ -7,7 +7,7 @@
 Nothing in this file calls a vault or a host. The decision about each key is in archive_decisions.py.
 
 - Only a refusal of a declared key can fail the task here. matched_keys.py reports the matches of patterns, and a
-  refused predecessor causes a warning.
+  refused predecessor is only reported.
 - A task that fails for a refusal archives nothing, unless all refused keys are in files with several keys.
 - No key is sealed to groups that are not allowed, or in a vault that may be wrong. Nor is an agent then recorded as
   having left, because the groups may be a mistake.

@@ -18,9 +18,11 @@ from ....module_utils._protocol.common import Diff, TaskResult
 from ....module_utils._protocol.key_archive import MatchRow, Row
 from ..._ansible.failures import Failure
 from ..._ansible.outcomes import Outcome
-from .archive_decisions import ArchiveDecision
+from .archive_decisions import SIGNING_REFUSALS, ArchiveDecision
 
 #: The maximum number of keys that a warning names.
+#: The refusals of a key that must stay out of the vault.
+_FINAL_REFUSALS = SIGNING_REFUSALS | {"DestroyedRefused"}
 _MAX_NAMED_KEYS = 5
 
 
@@ -78,9 +80,14 @@ def describe_skipped(refused: list[ArchiveDecision]) -> Message:
 def describe_refused_predecessor(decision: ArchiveDecision) -> Message:
     """Return the message about an old key, left by a key rotation, that may not be archived."""
     key = decision.row["key"]
+    place = key.partition("?")[0]
     reason = _get_refusal_message(decision)
     cause = f"{key}: this old key is not archived to today's agents, and may be the only copy: {reason}"
-    return Message("old-key-refused", cause, _collect_steps([decision]), key.partition("?")[0], decision.key_id)
+    steps = _collect_steps([decision])
+    if decision.row["signing_usage"] or get_refusal_class(decision) in _FINAL_REFUSALS:
+        return Message("old-key-stays-unarchived", cause, steps, place, decision.key_id)
+    remedy = offer("Correct that, or move the key to a safe location outside its item's directory", "correct") + steps
+    return Message("old-key-refused", cause, remedy, place, decision.key_id)
 
 
 def _collect_steps(refused: Iterable[ArchiveDecision]) -> Remedy:

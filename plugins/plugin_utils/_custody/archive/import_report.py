@@ -208,14 +208,14 @@ class Report:
             if 0 < len(examples) < count:
                 yield f"  and {count - len(examples)} more"
 
-    def report_unarchived(self) -> None:
-        """Report the decryption keys that were not archived."""
+    def report_unarchived(self, directory: str) -> None:
+        """Report the decryption keys in a directory that were not archived."""
         if count := self._counts["dual-use"]:
             cause = f"{count} key(s) that may decrypt data are not archived, because they may also sign"
-            messages.report(Message("import-has-dual-use-keys", cause))
+            messages.report(Message("import-has-dual-use-keys", cause, place=directory))
         if count := self._counts["refused"]:
             cause = f"{count} key(s) that may decrypt data are not archived"
-            messages.report(Message("import-has-refused-keys", cause))
+            messages.report(Message("import-has-refused-keys", cause, place=directory))
 
     def find_failure(self) -> Failure | None:
         """Return why the import is incomplete, or None if it is complete."""

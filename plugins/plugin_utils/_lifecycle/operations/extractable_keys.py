@@ -17,7 +17,7 @@ from typing import NamedTuple
 from ....module_utils._base.errors import Refusal
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
-from ....module_utils._base.remedies import Remedy, offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._pki.usage.usages import SIGNING
 from ....module_utils._protocol.private_key import KeyItem
 
@@ -38,10 +38,7 @@ def restrict(policy_option: object, items: Iterable[KeyItem]) -> tuple[list[KeyI
         if obstacle:
             cause = f"{item['key']}: extractable has no effect, because {obstacle.cause}"
             place = item["key"].partition("?")[0]
-            if item["usage"] == _CA_USAGE:
-                found.append(Message("unextractable-ca-key", cause, offer(obstacle.remedy, "correct"), place))
-            else:
-                found.append(Message("ignored-extractable", cause, Remedy(obstacle.remedy), place))
+            found.append(Message("ignored-extractable", cause, offer(obstacle.remedy, "correct"), place))
         restricted.append(_remove_option(item) if obstacle else item)
     return restricted, found
 

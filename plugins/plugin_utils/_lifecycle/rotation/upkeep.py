@@ -22,6 +22,7 @@ from ....module_utils._base.errors import KeyopsError, OptionError, PolicyRefuse
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import offer
 from ....module_utils._protocol import key_archive
 from ....module_utils._protocol.common import ErrorRow
 from ..._ansible import misspelt_variables
@@ -112,6 +113,7 @@ def foresee(state: RotationState) -> None:
     """Have the observation show whether the upkeep has anything to change.
 
     A removal and a token need a call of their own, in which the host also completes what a killed run has left.
+    So does giving up a lost age identity, which may change only its receipt.
     """
     try:
         all_lists = state.items.upkeep_lists
@@ -120,7 +122,11 @@ def foresee(state: RotationState) -> None:
         return
     keys = set(state.list_open())
     are_present_files = all(item["key"] in keys and KeyLocation.of_item(item).file for item in all_lists["private_key"])
-    if not (are_present_files and all_lists["private_key"]):
+    may_give_up_identity = any(
+        item["lost"] == "replace" and KeyLocation.of_item(item).capabilities.holds_key_history
+        for item in all_lists["private_key"]
+    )
+    if may_give_up_identity or not (are_present_files and all_lists["private_key"]):
         return
     lists = {module: [item for item in items if item["key"] in keys] for module, items in all_lists.items()}
     pass_settings = PassSettings(settings, Placement(), adopts_keys=True)
@@ -230,7 +236,9 @@ def _report_ignored_regenerate(state: RotationState) -> None:
         if value in REPLACING_VALUES:
             key = escape_controls(item.key.partition("?")[0])
             cause = f"{key}: apply ignores regenerate: {value}, and replaces a key only when it is due"
-            messages.report(Message("regenerate-ignored-by-apply", cause, place=key))
+            remedy = offer("Set regenerate: fail", "set_option", key=key, option="regenerate", value="fail")
+            remedy += ". To replace the key now, set keyops_rotate_key_ids"
+            messages.report(Message("regenerate-ignored-by-apply", cause, remedy, place=key))
 
 
 def _show_findings(state: RotationState, steps: _StepsByKey) -> None:

@@ -18,34 +18,36 @@ ENTRIES = (
     Entry(
         "evidence-not-examined",
         Kind.ADVICE,
-        "A file or directory that may show a key's usage was not read",
+        "A file that is not a key's own certificate or CSR could not be read. If a key's usage depends on it, that "
+        "key is refused",
     ),
     Entry(
         "refused-keys-skipped",
         Kind.ADVICE,
-        "With `on_refusal: skip`, keys that may not be archived were left out",
+        "As you asked with `on_refusal: skip`, keys that may not be archived are left out",
     ),
     Entry(
-        "old-keys-not-examined",
+        "old-key-stays-unarchived",
         Kind.ADVICE,
-        "The old keys that a rotation has left cannot be read, so they do not follow a change of agents",
-        "Correct the cause, and run this again",
+        "An old key stays on its host and is rightly not archived: it may sign, or a quorum has destroyed its archive",
     ),
     Entry(
         "old-key-refused",
-        Kind.ADVICE,
-        "An old key that a rotation has left may not be archived to the current groups",
+        Kind.PROBLEM,
+        "An old decryption key is not archived to today's agents, so its file may be the only copy",
+        "Correct the cause, or move the key to a safe location",
     ),
     Entry(
         "signing-key-not-compared",
         Kind.ADVICE,
-        "A declared signing key cannot be read, so it was not compared with the signing register",
+        "`archive` cannot read a declared signing key. It has no work for that key, which is never archived",
         "Correct the cause, and run this again",
     ),
     Entry(
         "signing-key-not-registered",
         Kind.ADVICE,
-        "A signing key could not be added to the signing register",
+        "A signing key is rightly not archived, but the vault cannot note it in the signing register, which is an "
+        "additional guard",
     ),
     Entry(
         "receipts-name-missing-events",
@@ -56,24 +58,27 @@ ENTRIES = (
     Entry(
         "archived-key-overwritten",
         Kind.PROBLEM,
-        "An unknown key has overwritten a declared, archived key",
+        "Another key has overwritten a declared, archived key",
         "Recover the former key, or set `lost: replace` for one run",
     ),
     Entry(
         "former-key-is-back",
         Kind.ADVICE,
-        "A key that a rotation had replaced is back at its location, and the later key is lost",
+        "You have put back a key that a rotation had replaced, and it works. If it has overwritten an archived key, "
+        "the run fails for that",
     ),
     Entry(
         "former-hosts-key-missing",
         Kind.ADVICE,
-        "A host that has left the inventory had a key at the same location for the same owner",
+        "A host's own key is archived. A former host had another at that location for the same owner, which stays "
+        "recoverable",
         "Recover that key, or retire the former host",
     ),
     Entry(
         "token-key-generated-again",
         Kind.ADVICE,
-        "A token has lost a key that is not archived, and a new one is generated",
+        "A reinstalled host has neither its unarchived token key nor that key's certificate, so it gets a new key "
+        "like a new host",
         "Revoke the former key's certificates, or attach its token again",
     ),
     Entry(
@@ -103,7 +108,7 @@ ENTRIES = (
     Entry(
         "file-content-not-archived",
         Kind.ADVICE,
-        "An archived key's file has content that recovery will not restore, such as DH parameters",
+        "A key is archived. Its file also has content that is not a key, such as DH parameters, which no archive keeps",
         "Keep that content in a separate file, or in your configuration management",
     ),
     Entry(
@@ -132,27 +137,28 @@ ENTRIES = (
     Entry(
         "match-has-unusable-path",
         Kind.ADVICE,
-        "A recovery request could not name the path of a matched key",
+        "A matched key is archived and recoverable, but only to another path, since no request can name its own",
         "Rename the file",
     ),
     Entry(
         "banned-key-deleted",
         Kind.ADVICE,
-        "An item has no key to archive, because its key was banned and has been deleted",
+        "An item's banned key has rightly been deleted, so there is nothing to archive",
         "Run the playbook or the play that provisions the item, which generates a new key",
     ),
     Entry(
         "matched-keys-are-gone",
         Kind.ADVICE,
-        "Archived keys that a pattern had matched are no longer on the host",
+        "An application has pruned archived keys that its pattern had matched. They stay recoverable",
         "To recover one, run the playbook request with its path in keyops_request_places",
     ),
     Entry(
         "matched-keys-overwritten",
         Kind.ADVICE,
-        "Other keys have overwritten archived keys that a wildcard had matched",
-        "To recover one, request it with keyops_request_key_ids, and recover it with keyops_recover_into, which "
-        "needs a passphrase of its own",
+        "An application has put new keys in place of some that a wildcard had matched. Both are archived and "
+        "recoverable",
+        "To recover one, request it with keyops_request_key_ids, and recover it with keyops_recover_into, which needs "
+        "a passphrase of its own",
     ),
     Entry(
         "lost-key-without-item",
@@ -187,14 +193,14 @@ ENTRIES = (
     Entry(
         "import-list-world-readable",
         Kind.ADVICE,
-        "Every user of the host can read the passwords in an import's list",
+        "Your own list for an import has passwords, and every user can read it. The import only reads that file",
         "Run `chmod o-r` on it",
     ),
     Entry(
         "import-has-dual-use-keys",
-        Kind.ADVICE,
-        "An import has left out keys that both decrypt and sign",
-        "keep the old archive for them",
+        Kind.PROBLEM,
+        "An import has left out keys that decrypt data, because they may also sign",
+        "Keep the old archive for them, and move their files and rows out of the import",
     ),
     Entry(
         "import-has-refused-keys",

@@ -45,52 +45,54 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "unquoted-comment",
         Kind.ADVICE,
-        "YAML has read a reason or comment as a number or boolean",
+        "YAML has read a reason or comment as a number or boolean. It is only recorded, as text",
         "Put the value in quotes",
         is_about_host=False,
     ),
     Entry(
         "misleading-owner-name",
         Kind.ADVICE,
-        "A key owner's name has surrounding whitespace or decomposed accents",
+        "A key owner's name has surrounding whitespace or decomposed accents. It is used exactly as you wrote it",
         "Correct the name, unless keys are archived under it",
         is_about_host=False,
     ),
     Entry(
         "unquoted-name-in-recovery",
         Kind.ADVICE,
-        "YAML has read a name in an item as a number. A recovery uses it nevertheless",
+        "YAML has read a name in an item as a number. A recovery uses it as text, and `apply` refuses the item",
         "Put the name in quotes",
         is_about_host=False,
     ),
     Entry(
         "void-request-skipped",
         Kind.ADVICE,
-        "A host has a recovery request that the vault lacks, or that is void",
+        "A host remembers a recovery request that is void or unknown to the vault, so it is not used. A lost key "
+        "still fails the run",
         "If a key is still lost, request it again",
     ),
     Entry(
         "invalid-request-skipped",
         Kind.ADVICE,
-        "A host has a recovery request whose copy in the vault fails verification",
+        "A recovery request fails verification, so it is rightly not used. A lost key still fails the run",
         "If a key is still lost, request it again",
     ),
     Entry(
         "requested-key-obstructed",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "A requested key is not recovered, because its destination is not free",
-        "Free the destination, and run again",
+        "Free the destination, or request the key to another path",
     ),
     Entry(
         "unusable-recovery-destination",
         Kind.ADVICE,
-        "A requested key could not be recovered to its destination yet",
+        "A recovery request is created, and its destination needs a correction before the recovery, which would "
+        "otherwise fail",
         "Correct the destination or its item before the recovery",
     ),
     Entry(
         "suspicious-secret",
         Kind.ADVICE,
-        "A secret has an evident mistake, such as a line break. It is used unchanged",
+        "A secret looks unintended, as with a line break at its end. It is used exactly as you gave it",
         "If that is not intended, correct the secret",
         is_about_host=False,
     ),
@@ -102,21 +104,22 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "unquoted-key-owner",
-        Kind.ADVICE,
-        "YAML has read `keyops_key_owner` as a number, because it lacks quotes",
-        is_about_host=False,
+        Kind.PROBLEM,
+        "YAML has read `keyops_key_owner` as a number, which may differ from the name that you wrote",
+        "Put it in quotes",
+        is_acceptable=False,
     ),
     Entry(
         "extra-variable-cut",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "A value of `-e` was cut at its first space",
         "Quote it twice",
-        is_about_host=False,
+        is_acceptable=False,
     ),
     Entry(
         "no-variables-within-limit",
         Kind.ADVICE,
-        "No host has the variables that a playbook needs, and `--limit` excludes some hosts",
+        "Your `--limit` selects only hosts without the variables that this playbook needs, so it has no work",
         is_about_host=False,
     ),
     Entry(
@@ -128,7 +131,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "ignored-file-not-searched",
         Kind.ADVICE,
-        "An ignored file of variables next to your playbook is encrypted or unreadable",
+        "The run fails for ignored variables next to your playbook, and an encrypted or unreadable file there may "
+        "have more",
         is_about_host=False,
     ),
     Entry(
@@ -146,7 +150,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "key-lists-not-added",
         Kind.ADVICE,
-        "`keyops_keys` is built from variables that would otherwise be added to it",
+        "`keyops_keys` is built from `keyops_keys__NAME` variables, so they are not added a second time. A list that "
+        "it does not use is a problem",
         "Give your own variables another prefix",
         is_about_host=False,
     ),
@@ -164,15 +169,14 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "staff-list-undefined",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "`keyops_people` uses an undefined value on every host that has it, so nothing was done",
         "Define that value",
-        is_about_host=False,
     ),
     Entry(
         "validation-advice",
         Kind.ADVICE,
-        "The playbook `validate` has found something that may be unintended. The message has the hosts and the remedy",
+        "The playbook `validate` repeats other advice, or names input that is valid for some playbooks or with `-e`",
         is_about_host=False,
     ),
 )

@@ -31,41 +31,36 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "ca-key-violates-policy",
-        Kind.ADVICE,
-        "A CA's key violates an enforced rule of your policy. It still signs renewals",
+        Kind.PROBLEM,
+        "A CA's key has signed a renewal, although it violates an enforced rule of your policy",
         "Replace the key with one that complies, or set `enforce: false` for the rule",
-        is_about_host=False,
+        is_acceptable=False,
     ),
     Entry(
         "ca-violates-advisory-rule",
         Kind.ADVICE,
-        "A CA's key violates a profile's rule, or one that is not enforced",
+        "A CA's key violates a rule that is not enforced for it: one with `enforce: false`, or a profile's",
         "Replace the key with one that complies",
         is_about_host=False,
     ),
     Entry(
         "recovery-violates-policy",
         Kind.ADVICE,
-        "A key is recovered to a destination that the policy forbids",
+        "A key is recovered to the destination that you chose, although the policy forbids it: no policy applies to a "
+        "recovery",
         "Afterwards, correct the file or replace the key with one that complies",
     ),
     Entry(
-        "recovery-policy-invalid",
-        Kind.ADVICE,
-        "A recovery is not compared with the policy, which is invalid",
-        "Correct the policy",
-        is_about_host=False,
-    ),
-    Entry(
         "search-path-missing",
-        Kind.ADVICE,
-        "A directory that is to be searched for keys does not exist",
+        Kind.PROBLEM,
+        "`adopt` does not find a directory in which you asked it to search for keys",
         "Correct `keyops_audit_paths` for the host",
     ),
     Entry(
         "rotation-would-change-file",
         Kind.ADVICE,
-        "A rotation could not keep the access, format or links of a key that is proposed for adoption",
+        "A key that is proposed for adoption has an access, format or link that a rotation could not keep. Nothing is "
+        "changed yet",
         "Review the key's item in the proposal before you use it",
     ),
     Entry(

@@ -30,76 +30,80 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "attribute-not-kept",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "A file did not keep an extended attribute or the ACL of the file that it replaces",
         "if a program needs that, set it again with setfattr or setfacl",
     ),
     Entry(
         "selinux-label-refused",
-        Kind.ADVICE,
-        "A file did not get its SELinux type",
+        Kind.PROBLEM,
+        "A file did not get its SELinux type, so a confined service may be unable to read it",
         "As root, set the type with `chcon -t`",
     ),
     Entry(
         "host-process-timed-out",
         Kind.ADVICE,
-        "The process that serves a task's steps on a host did not start in time",
+        "The process that serves a task's steps on a host did not start in time, so each step starts its own. That is "
+        "only slower",
         is_about_host=False,
     ),
     Entry(
         "controller-failed-earlier",
         Kind.ADVICE,
-        "A playbook that runs on localhost is skipped, because localhost has failed in an earlier play",
+        "The run has failed already on localhost, so Ansible skips a later playbook that runs there",
         "Run this playbook again on its own.",
         is_about_host=False,
     ),
     Entry(
         "limit-leaves-no-work",
         Kind.ADVICE,
-        "`--limit` excludes every host on which the playbook has work",
+        "Your `--limit` selects no host on which this playbook has work, so it rightly does nothing",
         "Widen the limit, if this playbook should have work",
         is_about_host=False,
     ),
     Entry(
         "early-end-unnoticed",
         Kind.ADVICE,
-        "The controller cannot record which hosts must reach the playbook's end",
+        "The temporary directory is full, so the run does its work without the extra check for your own `meta: "
+        "end_host`",
         "Free some space in the temporary directory, and run again",
         is_about_host=False,
     ),
     Entry(
         "unusable-connection-settings",
         Kind.ADVICE,
-        "A host without declared keys is not checked, because this run cannot use its connection settings",
+        "A host declares no keys and cannot be reached with this run's connection settings, so the run has no work "
+        "there",
     ),
     Entry(
         "sudo-requires-tty",
         Kind.ADVICE,
-        "sudo requires a terminal, so it refuses pipelined modules",
+        "sudo requires a terminal, so it will refuse pipelined modules. Each task that needs one fails with this cause",
         "Exempt Ansible's account in sudoers",
     ),
     Entry(
         "unreadable-policy",
         Kind.ADVICE,
-        "A task that no policy may stop cannot read the policy",
+        "A recovery cannot read the policy. Its result is the same, because no policy applies to a recovery",
         is_about_host=False,
     ),
     Entry(
         "unreadable-expected-heads",
         Kind.ADVICE,
-        "A variable with the log's expected heads cannot be evaluated, so the remembered heads are used",
+        "The log's expected heads cannot be read on this controller, so it checks for a rollback with the heads that "
+        "it remembers",
         is_about_host=False,
     ),
     Entry(
         "unreadable-log-signers",
         Kind.ADVICE,
-        "`keyops_log_signing_certificates` cannot be evaluated, so an event counts as unsigned",
+        "`keyops_log_signing_certificates` cannot be evaluated, so an event is not trusted, as if it were unsigned",
         is_about_host=False,
     ),
     Entry(
         "unwritable-id-file",
         Kind.ADVICE,
-        "The file of IDs cannot be written on the controller",
+        "A task's IDs are in its result, but their spare copy cannot be written on the controller",
         "set KEYOPS_ID_FILE to a writable file",
         is_about_host=False,
     ),
@@ -119,26 +123,26 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "roles-share-key",
-        Kind.ADVICE,
-        "Two roles declare one key differently",
+        Kind.PROBLEM,
+        "Two roles pass one key to `provision` or `rotate` differently, so each undoes the other's work",
         "Give each role a key of its own, or declare it once",
     ),
     Entry(
         "undefined-optional-variable",
-        Kind.ADVICE,
-        "An optional variable uses an undefined value, and counts as not set",
-        "Define that value, or give a default",
-        is_about_host=False,
+        Kind.PROBLEM,
+        "An optional variable uses an undefined value, so it is ignored",
+        "Define that value, or give it a default, as in `default('')`",
     ),
     Entry(
         "tokens-skipped",
         Kind.ADVICE,
-        "No token is initialized while a list of keys is unreadable, since unknown keys could be erased",
+        "The run fails for an unreadable list of keys. Until that is corrected, no token is erased, since it may have "
+        "those keys",
     ),
     Entry(
         "unread-notify-tasks",
         Kind.ADVICE,
-        "A job that works in batches could not read all of your notify tasks",
+        "A job that works in batches runs all your notify tasks, but could not search some for `run_once` beforehand",
         "If a task needs all hosts at once, for example with run_once, give the job the variable keyops_serial: 100%",
         is_about_host=False,
     ),
@@ -189,7 +193,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "order-letters-not-withdrawn",
         Kind.ADVICE,
-        "The letters of a withdrawn order for a person's earlier keys may still be open",
+        "An order for a person's earlier keys is withdrawn and delivers nothing, but the agents may still have its "
+        "letters",
         "The playbook agents withdraws them",
         is_about_host=False,
     ),
@@ -202,13 +207,14 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "environment-leaves-fips",
         Kind.ADVICE,
-        "The virtual environment for post-quantum keys ignores the host's FIPS mode",
+        "You have asked for post-quantum keys, whose virtual environment does not use the host's FIPS mode",
         "Move the post-quantum keys to another host",
     ),
     Entry(
         "environment-not-used",
         Kind.ADVICE,
-        "`prepare` has installed a library in a virtual environment that Ansible does not use",
+        "`prepare` has installed a library in a virtual environment. A task that needs it fails until Ansible uses "
+        "that environment",
         "Set `ansible_python_interpreter` for the host",
     ),
     Entry(
@@ -218,14 +224,14 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "timer-never-starts",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "A job's `on_calendar` matches no future date",
         "Correct on_calendar, unless you start those jobs yourself.",
     ),
     Entry(
         "job-input-unreadable",
         Kind.ADVICE,
-        "A scheduled job cannot read a file that it needs only for some hosts or in some runs",
+        "A job is scheduled, but cannot read a file that it may never need. A run that needs it fails",
     ),
     Entry(
         "due-crl-of-unknown-host",
@@ -244,9 +250,10 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "regenerate-ignored-by-apply",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "`apply` ignores an item's `regenerate`",
         "Remove that option. To replace the key now, set keyops_rotate_key_ids",
+        is_acceptable=False,
     ),
     Entry(
         "selected-key-not-found",

@@ -18,13 +18,13 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "wide-key-file-mode",
         Kind.ADVICE,
-        "A key file's mode is wider than 0660, although other users cannot read it",
+        "A key file's mode has needless bits beyond 0660, but other users cannot read it",
         "Set `mode` in the item",
     ),
     Entry(
         "hard-linked-key-file",
         Kind.ADVICE,
-        "A key file has other hard links, so a rotation refuses it",
+        "A key file has other hard links. It works, and the run fails for them once the key is due for replacement",
         "Remove the links, or replace them with symbolic links",
     ),
     Entry(
@@ -53,31 +53,41 @@ ENTRIES: tuple[Entry, ...] = (
         "A key that could not stay is replaced by one that its programs may be unable to use",
         "Give the new key what it lacks by hand, or correct its item and rotate it again",
     ),
-    Entry("lost-traditional-format", Kind.ADVICE, "A key file changes from a traditional format to PKCS#8"),
-    Entry("unreadable-old-key", Kind.ADVICE, "An old key's file cannot be read, so it is neither archived nor removed"),
     Entry(
-        "unchanged-old-passphrase",
+        "lost-traditional-format",
         Kind.ADVICE,
-        "An old key's file cannot be decrypted, so its passphrase is not changed",
+        "A rewritten key file is standard PKCS#8, because its traditional format cannot hold the new key or its "
+        "encryption",
     ),
-    Entry("file-named-like-old-key", Kind.ADVICE, "A file has the name of an old key, but does not contain that key"),
-    Entry("unarchived-age-identity", Kind.ADVICE, "An age identity file has a line that cannot be archived"),
     Entry(
-        "unannounced-age-recipient",
-        Kind.ADVICE,
-        "No recipient is announced for an age identity file, whose identity in use is unsupported",
+        "unreadable-old-key",
+        Kind.PROBLEM,
+        "An old key cannot be read, so it is not archived to today's agents, re-encrypted or removed",
+        "Give its passphrase as `old_passphrase`, or repair the file, or move it away",
     ),
-    Entry("commented-age-identity", Kind.ADVICE, "An age identity is commented out", "Remove the `#`"),
+    Entry(
+        "file-named-like-old-key",
+        Kind.ADVICE,
+        "A file has the name of an old key, but does not contain that key, so no rotation removes it",
+    ),
+    Entry(
+        "unarchived-age-identity",
+        Kind.PROBLEM,
+        "An age identity is not archived, because it is a plugin's, post-quantum or commented out",
+        "Move it to a file without an item, and back that up yourself. If it is commented out, remove the `#`",
+    ),
     Entry(
         "malformed-age-file",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "An age identity file has spaces or a byte order mark, which age refuses",
         "Remove them",
+        is_acceptable=False,
     ),
     Entry(
         "recovered-identity-not-in-use",
         Kind.ADVICE,
-        "A recovered age identity is stored after the unsupported one in use",
+        "A recovered age identity decrypts its data. It is stored below the unsupported identity in use, which stays "
+        "in use",
         "To use it, move its line to the top",
     ),
     Entry(
@@ -89,7 +99,7 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "certificate-omitted-from-token",
         Kind.ADVICE,
-        "A token cannot hold all certificates of a delivered key",
+        "A key is delivered to a token that has no room for its additional certificates. It decrypts without them",
         "Give them to the owner separately",
     ),
     Entry("leftover-token-entry", Kind.ADVICE, "A token has a harmless leftover entry that cannot be removed"),
@@ -98,9 +108,9 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "key-cannot-unwrap",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "An archived key on a token cannot unwrap, although its item has `unwrap`",
-        "Rotate it; or remove it and recover it again with this option",
+        "Remove the option, or rotate the key",
     ),
     Entry(
         "tls-key-without-pss",
@@ -111,27 +121,33 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "token-key-without-pss",
         Kind.ADVICE,
-        "A new RSA signature key on a token cannot sign with RSA-PSS, which TLS 1.3 needs",
+        "A new RSA signature key on a token signs with PKCS #1 v1.5 only. Its item does not ask for TLS, which needs "
+        "RSA-PSS",
         "For TLS, set `algorithm: ec-p256`",
     ),
     Entry(
         "unsigned-token-csr",
         Kind.ADVICE,
-        "A key on a token cannot sign, so its CSR is unsigned",
+        "A decryption key on a token cannot sign, so its CSR is unsigned. If the CA refuses it, the run fails",
         "If the CA refuses that, supply a signed CSR or rotate the key",
     ),
     Entry(
         "sealed-key-not-stored",
         Kind.ADVICE,
-        "A recovered key is sealed to the current groups, and the vault lacks that revision",
-        "Run `archive`",
+        "A recovered key is also sealed to the current groups. The next `apply` or `archive` stores that revision",
     ),
-    Entry("ignored-extractable", Kind.ADVICE, "An item's `extractable` has no effect on its key", "Remove the option"),
     Entry(
-        "unextractable-ca-key",
+        "imported-key-unextractable",
+        Kind.ADVICE,
+        "As `through_memory` asks, an archived key enters its token as unextractable, despite `extractable`. The "
+        "agents can recover it",
+        "Remove the option",
+    ),
+    Entry(
+        "ignored-extractable",
         Kind.PROBLEM,
-        "A CA's item has `extractable`, but the vendor's backup may omit its key",
-        "Allow it in the policy and rotate the key, or remove the option",
+        "A signing key's item has `extractable`, but the key is not extractable, so the vendor's backup may omit it",
+        "Remove the option. For a CA's key, you can instead allow it in the policy and rotate the key",
         is_acceptable=False,
     ),
     Entry(
@@ -143,9 +159,10 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "ca-successor-without-backup",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "A rotation gives a CA another key that its device's backup omits",
         "Set `extractable: true`, allow that in the policy, and replace the key again; or set `extractable: false`",
+        is_acceptable=False,
     ),
     Entry(
         "skipped-token-rehearsal", Kind.ADVICE, "Check mode skips the rehearsal on a token, because it generates keys"
@@ -153,18 +170,19 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "foreign-rehearsal-keys",
         Kind.ADVICE,
-        "A token has test keys that may come from another host's rehearsal",
+        "A token has test keys that may come from another host's rehearsal. They protect nothing, and are left to "
+        "that host",
         "Rehearse on that host again, or delete them with the token's own tool",
     ),
     Entry(
         "recovered-without-certificate",
         Kind.ADVICE,
-        "A recovered key file lacks its certificate, because the archive has none",
+        "A key is recovered without a certificate, because it had none when it was archived",
     ),
     Entry(
         "token-not-erased",
         Kind.ADVICE,
-        "A token is not erased despite `reinitialize`, because its keys are in use",
+        "`reinitialize` erases no token whose keys are in use, so a repeated run keeps those keys",
         "Remove `reinitialize` and `destroy_objects` from its item",
     ),
     Entry(

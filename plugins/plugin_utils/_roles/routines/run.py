@@ -152,13 +152,12 @@ class Run:
             self.play.show(line)
 
     def find_unset(self, optional: Iterable[str]) -> list[str]:
-        """Return the variables that count as not set because they use an undefined value, and warn of each."""
+        """Return the variables that count as not set because they use an undefined value, and report each."""
         scope = VariableScope(self.play.templar, self.play.variables)
         unset = [name for name in optional if scope.uses_undefined(name)]
         for name in unset:
-            self.report(
-                Message("undefined-optional-variable", f"{name} uses an undefined value, so it counts as not set")
-            )
+            cause = f"{name} uses an undefined value, so it counts as not set"
+            self.report(Message("undefined-optional-variable", cause, place=name))
         return unset
 
     def read_options(self, variables: Mapping[str, str], optional: Collection[str]) -> dict[str, str]:

@@ -71,8 +71,8 @@ class InventoryAction(LifecycleAction):
             batch_sizes.require_valid(evaluate(self._templar, play_variables, batch_sizes.VARIABLE))
         run = self._describe_run(variables)
         self._check_wrapper(lambda: required_hosts.list_targets(runs_on, run), needs_policy)
+        is_partial = runs_on == "hosts" and required_hosts.excludes_targets(run)
         if run.variables:
-            is_partial = runs_on == "hosts" and required_hosts.excludes_targets(run)
             included = set(run.included)
             # The first host with work ends the search.
             names = sorted(inventory_hosts, key=lambda name: name not in included)
@@ -80,7 +80,7 @@ class InventoryAction(LifecycleAction):
         required_hosts.require(runs_on, run)
         if station_lists.VARIABLE in variables:
             targets = iterate_host_variables(required_hosts.list_targets(runs_on, run), self._variables)
-            station_lists.require_any(self._templar, (written for _name, written, _own in targets))
+            station_lists.require_any(self._templar, (written for _name, written, _own in targets), is_partial)
         if "keyops_exports" in variables:
             for host in self._read_hosts(run.included):
                 inventory_mistakes.check_card_algorithms(host)

@@ -6,7 +6,7 @@
 
 - A name with this collection's prefix that the collection does not know, or that it sets itself.
 - A list of keys that another hides, and a variable next to the user's playbook that does not reach ours.
-- A key owner's name that YAML has read as a number, and a value of ``-e`` that was cut at a space. These are advice.
+- A key owner's name that YAML has read as a number, and a value of ``-e`` that was cut at a space.
 
 One task checks all hosts, but a problem belongs to the host that has it, whose own acceptances apply. Two things stop
 work: an unknown name in ``-e`` stops a run by hand, and ``keyops_strict`` stops a host that has a mistake.
@@ -24,7 +24,7 @@ from ....module_utils._base import messages
 from ....module_utils._base.algorithms import is_post_quantum
 from ....module_utils._base.errors import InventoryMistake
 from ....module_utils._base.messages import Message
-from ....module_utils._base.remedies import Remedy, offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._pki.keys import post_quantum
 from ....module_utils._protocol.common import TaskResult
 from ..._ansible import misspelt_variables, task_messages, variable_names
@@ -117,15 +117,15 @@ def report(hosts: Sequence[Host]) -> list[Mistake]:
     for host in hosts:
         of_host = _describe_unknown(host)
         host.report(*of_host, *groups.describe_hidden(host.variables))
-        host.report(*hidden_lists.describe_ignored_lists(host.variables))
+        host.report(*hidden_lists.describe_ignored_lists(host.variables), *_describe_unquoted(host))
         for message in of_host:
             unknown.setdefault(message.place, []).append(host.name)
-        for message in (*_describe_unquoted(host), *hidden_lists.describe_unadded_lists(host.variables)):
+        for message in hidden_lists.describe_unadded_lists(host.variables):
             advice.setdefault(message, []).append(host.name)
 
     messages.report(*(_name_hosts(message, names) for message, names in advice.items()))
     if any(_STRAY_WORDS in host.variables for host in hosts):
-        messages.report(_describe_cut_value(hosts))
+        task_messages.display([_describe_cut_value(hosts)])  # it belongs to no host
     return [Mistake("unknown_variable", name, variable_names.find_nearest(name), on) for name, on in unknown.items()]
 
 
@@ -284,7 +284,8 @@ def _describe_cut_value(hosts: Iterable[Host]) -> Message:
     cause = "A value of -e was cut at its first space"
     if any(_REQUEST_RESULT in host.variables for host in hosts):
         cause += f". {_EFFECT_ON_REQUEST}"
-    return Message("extra-variable-cut", cause, Remedy("""Quote it twice, as in -e "keyops_reason='disk failed'"."""))
+    remedy = offer("""Quote it twice, as in -e "keyops_reason='disk failed'".""", "correct")
+    return Message("extra-variable-cut", cause, remedy)
 
 
 def report_unquoted(host: Host) -> list[str]:

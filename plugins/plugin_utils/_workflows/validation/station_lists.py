@@ -12,20 +12,21 @@ from typing import Any
 from ....module_utils._base import messages
 from ....module_utils._base.errors import InventoryMistake
 from ....module_utils._base.messages import Message
-from ....module_utils._base.remedies import Remedy
+from ....module_utils._base.remedies import offer
 from ..._ansible.ansible_internals import evaluate
 from ..._ansible.variable_scope import VariableScope
 
 VARIABLE = "keyops_people"
 _ORDERS = ("keyops_people_resend", "keyops_people_new_device", "keyops_people_add_device", "keyops_people_lost_device")
 _CAUSE = f"Nothing was done, because {VARIABLE} uses an undefined value on every host that has it"
-_REMEDY = Remedy("Define that value in the inventory or with -e, or run the play of your own that defines it.")
+_REMEDY = offer("Define that value in the inventory or with -e, or run your own play that defines it.", "correct")
 
 
-def require_any(templar: Any, hosts: Iterable[Mapping[str, Any]]) -> None:
-    """Warn if no host's list is defined; raise InventoryMistake if an order would then be dropped.
+def require_any(templar: Any, hosts: Iterable[Mapping[str, Any]], is_partial: bool = False) -> None:
+    """Report a problem if no host's list is defined; raise InventoryMistake if an order would then be dropped.
 
-    ``hosts`` has each host's unevaluated variables. A template may leave a list undefined on some hosts on purpose.
+    ``hosts`` has each host's unevaluated variables. A template may leave a list undefined on some hosts on purpose,
+    so nothing is wrong if ``--limit`` has excluded the others (``is_partial``).
     """
     skipped = None
     for variables in hosts:
@@ -38,4 +39,8 @@ def require_any(templar: Any, hosts: Iterable[Mapping[str, Any]]) -> None:
         return
     if any(evaluate(templar, skipped, order) for order in _ORDERS):
         raise InventoryMistake(_CAUSE, _REMEDY)
-    messages.report(Message("staff-list-undefined", _CAUSE, _REMEDY, place=VARIABLE))
+    if is_partial:
+        cause = f"This playbook has no work within the limit, because {VARIABLE} uses an undefined value there"
+        messages.report(Message("no-variables-within-limit", cause))
+    else:
+        messages.report(Message("staff-list-undefined", _CAUSE, _REMEDY, place=VARIABLE))

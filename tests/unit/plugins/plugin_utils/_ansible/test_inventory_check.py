@@ -85,8 +85,9 @@ def test_an_archived_key_is_no_mistake() -> None:
 
 def test_an_owner_that_yaml_took_for_a_number_is_a_mistake() -> None:
     hosts = (host(keyops_key_owner=750), host("web1", keyops_key_owner="750"))
-    (warning,) = check(*hosts)["warnings"]
-    assert "'750'" in warning and warning.startswith("mail1: ")
+    check(*hosts)
+    (problem,) = run_problems.read()
+    assert "'750'" in problem.text and problem.host == "mail1"
     with pytest.raises(InventoryMistake, match="'750'"):
         check(*hosts, strict=True)
 
@@ -112,7 +113,8 @@ def test_each_host_may_be_strict(text: object) -> None:
     assert [problem.host for problem in run_problems.read()] == ["mail1", "web1"]
 
 
-def test_the_warning_about_a_cut_value_states_the_effect_of_repeating_a_request() -> None:
-    (after_request,) = check(host(_raw_params="failed", keyops_request={}))["warnings"]
-    (otherwise,) = check(host(_raw_params="failed"))["warnings"]
-    assert "creates a second request" in after_request and "request" not in otherwise
+@pytest.mark.parametrize("registered", [{}, {"keyops_request": {}}])
+def test_the_problem_of_a_cut_value_states_the_effect_of_repeating_a_request(registered: dict) -> None:
+    check(host(_raw_params="failed", **registered))
+    (problem,) = run_problems.read()
+    assert ("creates a second request" in problem.text) == bool(registered)

@@ -5,6 +5,8 @@
 """sudo's input log is a problem only for a host that receives secrets."""
 
 import pytest
+from guarded.bench import Bench
+from plays import problem_ends
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_problems, sudo_settings
@@ -50,3 +52,15 @@ def test_a_logged_call_is_a_problem_even_if_its_messages_are_discarded() -> None
 
     [problem] = run_problems.read()
     assert (problem.host, problem.id, problem.place) == ("web1", "sudo-logs-secrets", "ca1")
+
+
+def test_a_host_with_secrets_fails_the_run_until_its_account_is_exempt(tmp_path) -> None:
+    bench = Bench(tmp_path)
+    settings = ["log_input"]
+    keys = [bench.declare(passphrase="a long passphrase")]
+
+    def check_sudo(variables: dict) -> problem_ends.Verdict:
+        listing = LISTING.format(settings=", ".join(settings))
+        return bench.judge("_check_sudo", {"stdout": listing}, {"keyops_keys": keys, **variables})
+
+    problem_ends.check("sudo-logs-secrets", check_sudo, "!log_input", lambda _problem: settings.append("!log_input"))

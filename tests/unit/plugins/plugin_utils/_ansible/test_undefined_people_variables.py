@@ -68,5 +68,7 @@ def test_an_order_is_not_dropped_because_every_list_is_undefined(reported):
     assert not reported
     station_lists.require_any(TEMPLAR, [{}, skipped])
     assert [message.id for message in reported] == ["staff-list-undefined"]
+    station_lists.require_any(TEMPLAR, [skipped], is_partial=True)
+    assert reported[-1].id == "no-variables-within-limit"
     with pytest.raises(InventoryMistake, match="keyops_people uses an undefined value"):
         station_lists.require_any(TEMPLAR, [ordered])

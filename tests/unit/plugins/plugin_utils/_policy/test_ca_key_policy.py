@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 from issuers import authorities
-from plays import story
+from plays import problem_ends, story
 from rotation.estate import Estate
 from rotation.renewing import Roles
 
@@ -78,6 +78,10 @@ def count_citations(result: dict, rule: str = RULE) -> int:
     return sum(rule in warning for warning in result["warnings"])
 
 
+def count_violations(reported: list[messages.Message]) -> int:
+    return len({message for message in reported if message.id == "ca-key-violates-policy"})
+
+
 @pytest.mark.parametrize("check_mode", [False, True])
 def test_new_item_gets_neither_key_nor_certificate(site: Site, check_mode: bool) -> None:
     with pytest.raises(PolicyRefused, match="set enforce: false") as refusal:
@@ -126,14 +130,15 @@ def test_inherited_and_unenforced_rules_warn(site: Site, policy: object, rule: s
     assert site.certificate.exists()
 
 
-def test_a_rule_for_all_usages_refuses_only_a_first_certificate(site: Site) -> None:
+def test_a_rule_for_all_usages_refuses_only_a_first_certificate(site: Site, reported: list) -> None:
     site.ca.key.chmod(0o644)
     site.create_key_only()
     policy = {"all_usages": {"maximum_mode": "0600"}}
     with pytest.raises(PolicyRefused, match=r"rule all_usages\.maximum_mode"):
         site.certify(policy)
     site.certify({**policy, "usages": {"certificate_signing": {"maximum_mode": "0644"}}})
-    assert count_citations(site.certify(policy, renew=True), "rule all_usages.maximum_mode") == 1
+    site.certify(policy, renew=True)
+    assert count_violations(reported) == 1
     assert site.count_issued() == 2
 
 
@@ -180,26 +185,33 @@ def test_unwritable_records_refuse_only_a_first_certificate(
     assert [message.id for message in reported] == ["unwritable-ca-records"] * 2
 
 
-def test_renewal_warns_and_an_idle_run_does_not(site: Site) -> None:
+def test_a_renewal_is_a_problem_and_an_idle_run_is_not(site: Site, reported: list) -> None:
     site.provision()
-    assert count_citations(site.provision(ON_TOKEN)) == 0
-    assert count_citations(site.certify(ON_TOKEN, renew=True)) == 1
-    assert site.count_issued() == 2
+    site.provision(ON_TOKEN)
+    assert count_violations(reported) == 0
+    rule = {"value": ["token"]}
+    policy = {"usages": {"certificate_signing": {"protection": rule}}}
+    renew = problem_ends.call(lambda: site.certify(policy, renew=True))
+
+    problem_ends.check("ca-key-violates-policy", renew, "enforce: false", lambda _problem: rule.update(enforce=False))
+
+    assert site.count_issued() == 3
 
 
-def test_key_that_replaces_a_missing_one_is_certified(site: Site) -> None:
+def test_key_that_replaces_a_missing_one_is_certified(site: Site, reported: list) -> None:
     site.provision()
     site.key.unlink()
     site.item["lost"] = "replace"
-    assert count_citations(site.provision(ON_TOKEN)) == 1
+    site.provision(ON_TOKEN)
+    assert count_violations(reported) == 1
     assert site.key.exists() and site.count_issued() == 2
 
 
-def test_rotation_warns(site: Site) -> None:
+def test_rotation_is_done_and_is_a_problem(site: Site, reported: list) -> None:
     key_id = site.provision()["generated"]["results"][0]["key_id"]
     result = site.rotate(key_ids=[key_id])
     assert result["outcomes"][site.item["key"]]["outcome"] == "rotated"
-    assert count_citations(result) == 1
+    assert count_violations(reported) == 1
 
 
 @pytest.mark.parametrize("replaces_key", [False, True])
@@ -210,14 +222,14 @@ def test_rotation_does_not_obtain_a_first_certificate(site: Site, replaces_key: 
     assert site.count_issued() == 0 and not Path(f"{site.key}.next").exists()
 
 
-def test_compromised_key_is_replaced_even_without_a_certificate(site: Site) -> None:
+def test_compromised_key_is_replaced_even_without_a_certificate(site: Site, reported: list) -> None:
     site.item["verify"] = False  # no server uses it
     result = site.rotate(compromised=[site.create_key_only()])
     assert result["outcomes"][site.item["key"]]["outcome"] == "rotated"
-    assert count_citations(result) == 1
+    assert count_violations(reported) == 1
 
 
-def test_batch_refuses_only_first_certificates(site: Site) -> None:
+def test_batch_refuses_only_first_certificates(site: Site, reported: list) -> None:
     first, renewal = site.create_csr("first"), site.create_csr("renewal")
     result = site.sign([first, renewal], renewals=[renewal], on_refusal="skip")
     refused, signed = result["results"]
@@ -225,7 +237,7 @@ def test_batch_refuses_only_first_certificates(site: Site) -> None:
     assert story.openssl("x509", "-noout", "-pubkey", stdin=signed["issued"].encode()) == story.openssl(
         "req", "-noout", "-pubkey", stdin=renewal.encode()
     )
-    assert count_citations(result) == 1 and site.count_issued() == 1
+    assert count_violations(reported) == 1 and site.count_issued() == 1
 
 
 def test_crl_is_signed_although_every_csr_is_refused(site: Site) -> None:

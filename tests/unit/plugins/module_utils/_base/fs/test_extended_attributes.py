@@ -149,7 +149,7 @@ def test_a_streamed_replacement_keeps_the_attributes_and_stays_private(path: Pat
     assert not file_acl.group_can_read(path, SERVICE)
 
 
-def test_a_refused_attribute_that_is_not_needed_causes_a_warning(
+def test_a_refused_attribute_that_is_not_needed_is_reported(
     path: Path, monkeypatch: pytest.MonkeyPatch, reported: list
 ) -> None:
     def refuse_one(file: int, name: str, value: bytes) -> None:

@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from key_files import old_archive
 from key_files.old_archive import DUAL_USE, ENCRYPTS, SIGNS, certify, generate_key
 from key_files.silent_certificates import issue_silent
-from plays import story
+from plays import problem_ends, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors, messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.model import PrivateKey
@@ -357,12 +357,35 @@ def test_a_vouched_certificate_is_no_evidence_for_or_against_an_imported_key(
     assert "has no readable key usage" in rows["issued.p12"]
 
 
+def repeat_import(office: Office) -> problem_ends.Runner:
+    def run() -> None:
+        office.accepted = list(messages.list_accepted())
+        assert office.run()["counts"]["archived"] == 1
+        messages.report(*office.reported)
+
+    return problem_ends.call(run)
+
+
+def take_out_last_row(office: Office) -> None:
+    (office.archive.directory / office.archive.rows.pop()[0]).unlink()
+
+
+@pytest.mark.system
 def test_a_refused_key_is_a_problem_until_it_is_taken_out(office: Office) -> None:
     office.add("good.pfx")
     office.archive.add("bare.pfx", generate_key(), b"")
-    assert office.run()["counts"]["archived"] == 1
-    assert "import-has-refused-keys" in [message.id for message in office.reported]
+    problem_ends.check(
+        "import-has-refused-keys", repeat_import(office), "move their files", lambda _problem: take_out_last_row(office)
+    )
 
-    (office.archive.directory / office.archive.rows.pop()[0]).unlink()
-    assert office.run()["counts"]["refused"] == 0
-    assert "import-has-refused-keys" not in [message.id for message in office.reported]
+
+@pytest.mark.system
+def test_a_dual_use_key_is_a_problem_until_it_is_taken_out(office: Office) -> None:
+    office.add("good.pfx")
+    office.add("dual.pfx", bits=old_archive.DUAL_USE)
+    problem_ends.check(
+        "import-has-dual-use-keys",
+        repeat_import(office),
+        "move their files",
+        lambda _problem: take_out_last_row(office),
+    )

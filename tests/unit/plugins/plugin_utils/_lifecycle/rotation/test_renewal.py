@@ -402,15 +402,15 @@ def test_another_passphrase_is_refused_with_the_way_to_change_one(site):
     assert any("passphrase of its item" in warning for warning in site.roles.warnings)
 
 
-def test_an_old_key_with_the_former_passphrase_is_named_with_the_way_to_change_it(site):
+def test_an_old_key_with_the_former_passphrase_is_named_with_the_way_to_change_it(site, reported):
     item = site.item("www", passphrase="first example phrase", old_keys="keep")
     site.provision(item)
     site.rotate(item, key_ids=[site.rotate(item)["results"][0]["key_id"]])
     passphrase = item.pop("passphrase").encode()
     Path(item["key"]).write_bytes(story.openssl("pkey", "-in", item["key"], "-passin", "stdin", stdin=passphrase))
     site.rotate(item)
-    (warning,) = site.roles.warnings
-    assert "as old_passphrase" in warning and "named like an old key" in warning
+    (text,) = {message.format() for message in reported if message.id == "unreadable-old-key"}
+    assert "as old_passphrase" in text and "named like another key" in text
 
 
 def test_the_crl_is_renewed_when_no_key_is_due(site, advance):

@@ -19,6 +19,7 @@ from auditing import discovering
 from faults import outside
 from key_files import existing_keys
 from key_files.existing_keys import CA, RSA, TLS, add_to_keystore, concatenate_files, issue
+from plays import problem_ends
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     FileError,
@@ -360,8 +361,9 @@ def test_a_search_without_any_existing_path_keeps_the_earlier_proposal(etc, chec
 def test_an_empty_directory_and_missing_default_paths_are_no_mistake(etc, reported):
     result = write(etc, discovering.look(etc, etc / "srv", propose=True, missing_paths="ignore"))
     assert not reported and result["adopted"] == []
-    write(etc, discovering.look(etc, etc / "srv", propose=True, missing_paths="tell"))
-    assert [message.id for message in reported] == ["search-path-missing"]
+    paths = [etc, etc / "srv"]
+    run = problem_ends.call(lambda: write(etc, discovering.look(*paths, propose=True, missing_paths="tell")))
+    problem_ends.check("search-path-missing", run, "keyops_audit_paths", lambda _problem: paths.pop())
 
 
 def test_check_mode_repetition_and_edits(etc, reported):
