@@ -122,7 +122,7 @@ CA_KEY = PolicyCheck(
     "The key of a file or token CA signs a certificate",
     ("algorithms", *_STORAGE_RULES),
     refuses=True,
-    exceptions="Only an item's first certificate is refused, so that services keep working. A renewal fails the run at its end.",
+    exceptions="Only an item's first certificate is refused, so services keep working. A renewal is a problem.",
 )
 ARCHIVING = PolicyCheck(
     "A key is archived",

@@ -54,9 +54,7 @@ def test_a_selected_key_that_no_call_has_fails_the_play(project):
     selections = [f"keyops_rotate_only={project.keys}/{name}.key" for name in ("shp", "shop")]
     run = project.repeat(lambda: project.play("shop", arguments=("-e", selections[0])))
 
-    problem_ends.check(
-        "selected-key-not-found", run, "Give the paths as in keyops_keys", lambda _problem: selections.pop(0)
-    )
+    problem_ends.check("selected-key-not-found", run, "as in keyops_keys", lambda _problem: selections.pop(0))
 
 
 def test_a_cut_extra_variable_fails_the_run_until_it_is_quoted(project):
