@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Take a host out of service: confirm its archives, revoke its certificates, remove its keys and state (docs/reference/compromise.md):
+# Take a host out of service: confirm its archives, revoke its certificates, remove its keys and state, distribute the CRLs (docs/reference/compromise.md):
 #   ansible-playbook -i inventory keyops.lifecycle.retire_host -e keyops_host=mail1 -e "keyops_reason='replaced by mail2'"
 # keyops_host may be a list, or names separated by commas. A host that fails its checks stays in service, and the others are retired.
 # Also: keyops_host_is_gone, keyops_rebuilt, keyops_revoke_removed, keyops_revoked_by_hand, keyops_officer_vault.
@@ -118,12 +118,7 @@
         warns_of_mistakes: true
       run_once: true
 
-    - name: Fail if work remains
-      ansible.builtin.fail:
-        msg: "{{ __keyops_retirement.left | join(' ') }}"
-      when: __keyops_retirement.left | length > 0 and not ansible_check_mode
-
-- name: Finish
+- name: Account for the hosts
   hosts: *retiring_hosts
   strategy: ansible.builtin.linear
   gather_facts: false
@@ -132,3 +127,36 @@
   tasks:
     - name: Report on a play that has ended early
       ansible.builtin.import_tasks: tasks/after_early_end.yml
+
+- name: Give the members the new CRLs
+  hosts: >-
+    {{ (keyops_host | default([]) | keyops.lifecycle.assigned_hosts(groups['all']) | list | map('extract', hostvars | default({}))
+        | map(attribute='__keyops_retirement._members', default=[]) | flatten | unique | keyops.lifecycle._host_pattern) or '!all' }}
+  gather_facts: false
+  tasks:
+    - name: Update ca_file and crl_file
+      ansible.builtin.include_tasks: tasks/distribute_crls.yml
+      when: keyops_trusted_roots is defined
+
+- name: Finish
+  hosts: *retiring_hosts
+  strategy: ansible.builtin.linear
+  gather_facts: false
+  vars_files: [vars/samples.yml, vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
+  tasks:
+    - name: Confirm the new CRLs
+      keyops.lifecycle.host_retirement:
+        vault: "{{ __keyops_officer_vault }}"
+        host: "{{ inventory_hostname }}"
+        reason: "{{ keyops_reason }}"
+        _playbook_step: confirm
+        _crl_entries: "{{ __keyops_retirement['_crl_entries'] }}"
+      register: __keyops_confirmation
+      when: __keyops_retirement['_members'] | default([]) | length > 0
+
+    - name: Fail if work remains
+      ansible.builtin.fail:
+        msg: "{{ __keyops_left | join(' ') }}"
+      vars:
+        __keyops_left: "{{ __keyops_retirement.left + __keyops_confirmation.left | default([]) }}"
+      when: __keyops_retirement['_is_finished'] | default(false) and __keyops_left | length > 0 and not ansible_check_mode

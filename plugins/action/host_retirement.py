@@ -17,6 +17,7 @@ from ..plugin_utils._custody.archive.vault_guard import VaultGuard
 from ..plugin_utils._items import declarations
 from ..plugin_utils._items.declarations import Declaration
 from ..plugin_utils._tasks.host_retirement import run
+from ..plugin_utils._workflows.incidents import member_variables
 from ..plugin_utils._workflows.incidents.foreign_keys import Inventory
 
 _LOCAL_CONNECTIONS = ("local", "ansible.builtin.local")
@@ -46,7 +47,9 @@ class ActionModule(LifecycleAction):
                 return True
             return host in task.hosts and self._read_address(host) == self._read_address(task.host)
 
-        return run(task, Inventory(read_declared, may_be_same_machine))
+        return run(
+            task, Inventory(read_declared, may_be_same_machine), member_variables.read(self._templar, self._variables)
+        )
 
     def _read_address(self, host: str) -> tuple[str, str]:
         """Return the address and SSH port of a host of the inventory."""

@@ -9,10 +9,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
-from ..module_utils._base import messages
 from ..module_utils._base.errors import OptionError
-from ..module_utils._base.messages import Message
-from ..module_utils._base.remedies import Remedy, offer
+from ..module_utils._base.remedies import offer
 from ..module_utils._protocol.common import TaskResult
 from ..module_utils._protocol.key_compromise import Options
 from ..modules.key_compromise import ARGUMENT_SPEC
@@ -23,10 +21,8 @@ from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ..plugin_utils._custody.owners import declared_owners
 from ..plugin_utils._items import declarations
 from ..plugin_utils._oversight.report import roll_call
-from ..plugin_utils._state.ledger.commands import format_option
 from ..plugin_utils._tasks.key_compromise import run
-from ..plugin_utils._workflows.incidents import failed_replacements
-from ..plugin_utils._workflows.incidents.stale_crl_files import Members
+from ..plugin_utils._workflows.incidents import failed_replacements, member_variables
 
 
 class ActionModule(LifecycleAction):
@@ -39,19 +35,13 @@ class ActionModule(LifecycleAction):
     _requires_connection = False
 
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
-        members = Members(self._has_roots, self._awaits_crls)
+        members = member_variables.read(self._templar, self._variables)
         if task.params["departed_owner"] is None:
             return run(replace(task, params=self._add_registered_searches(task)), members=members)
-        return run(task, self._read_owned_items(task), members)
-
-    def _has_roots(self, host: str) -> bool:
-        """Return whether a host has roots, from the inventory or from the playbook that imports the collection's."""
-        [(_name, variables, _own)] = iterate_host_variables([host], self._variables)
-        return "keyops_trusted_roots" in variables
-
-    def _awaits_crls(self, host: str) -> bool:
-        """Return whether a host has begun playbooks/tasks/distribute_crls.yml, and has not reached its end."""
-        return bool(read_host_variables(host, self._variables).get("__keyops_awaits_crls"))
+        items = self._read_owned_items(task)
+        other_hosts = set(filter(task.uses_other_vault, {item.host for item in items}))
+        owned = [item for item in items if item.host not in other_hosts]
+        return run(task, owned, members, [item for item in items if item.host in other_hosts])
 
     def _add_registered_searches(self, task: ControllerTask[Options]) -> Options:
         """Return the options with ``found`` and ``fleet`` completed from the hosts' variables, for ``found_as``."""
@@ -81,27 +71,21 @@ class ActionModule(LifecycleAction):
         return params
 
     def _read_owned_items(self, task: ControllerTask[Options]) -> list[declared_owners.OwnedItem]:
-        """Return the items of ``keyops_keys`` of the vault's hosts, or raise OptionError if any cannot be evaluated."""
+        """Return the items of ``keyops_keys`` of all hosts, or raise OptionError if any cannot be evaluated."""
         owned = []
-        other_hosts = []
         for host, variables, _own in iterate_host_variables(task.hosts, self._variables):
             if not key_lists.has_keys(variables):
-                continue
-            if task.uses_other_vault(host):
-                other_hosts.append(host)
                 continue
             try:
                 scope = key_lists.open_scope(self._templar, variables)
                 items = declarations.read(scope.read_items("keyops_keys", declared_owners.OPTIONS))
                 owned += declared_owners.read(host, items, scope.read("keyops_key_owner"))
             except OptionError as error:
+                if task.uses_other_vault(host):  # its mistake must not stop this vault's revocations
+                    owned.append(declared_owners.OwnedItem(host, location="", owner=host))
+                    continue
                 cause = f"the owners of the keys of {host} are unknown: {error.cause}"
                 raise OptionError(cause, error.remedy or offer("Correct that variable", "correct")) from None
-        if other_hosts:
-            cause = f"{len(other_hosts)} host(s) use another vault, and are not covered"
-            option = format_option("keyops_vault_of", other_hosts[0])
-            remedy = Remedy(f"To cover that of {other_hosts[0]}, repeat the command with {option}")
-            messages.report(Message("other-vault-not-covered", cause, remedy))
         return owned
 
 

@@ -162,7 +162,9 @@ options:
     elements: dict
     default: []
   revoked_by_hand:
-    description: Serial numbers, in hexadecimal, of certificates that were revoked manually.
+    description:
+      - Serial numbers, in hexadecimal, of certificates that were revoked manually.
+      - V(request:REFERENCE) reports that a CA has denied a request that it held, or has revoked its certificate.
     type: list
     elements: str
     default: []

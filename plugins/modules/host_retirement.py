@@ -77,6 +77,12 @@ options:
     description: Internal. The step of the playbook. Those after V(check) reuse what it has read of the vault's history.
     type: str
     version_added: 1.7.0
+  _crl_entries:
+    description: Internal. The revocations that the step V(confirm) looks for in each C(crl_file).
+    type: list
+    elements: dict
+    default: []
+    version_added: 2.0.0
 extends_documentation_fragment:
   - keyops.lifecycle.options.revocations
   - keyops.lifecycle.options.state
@@ -132,7 +138,7 @@ serials:
   elements: str
   version_added: 1.1.0
 left:
-  description: The remaining manual steps.
+  description: The remaining manual steps. Those that can be accepted are reported as problems of the run instead.
   returned: success
   type: list
   elements: str
@@ -165,6 +171,7 @@ ARGUMENT_SPEC = {
     "rebuilt": {"type": "bool", "default": False},
     "revoke_removed": {"type": "bool", "default": False},
     "_playbook_step": {"type": "str"},
+    "_crl_entries": {"type": "list", "elements": "dict", "default": []},
 }
 
 

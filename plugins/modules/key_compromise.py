@@ -182,7 +182,7 @@ revocation_reason:
   sample: keyCompromise
   version_added: 1.1.0
 left:
-  description: The remaining manual steps.
+  description: The remaining manual steps. Those that can be accepted are reported as problems of the run instead.
   returned: success
   type: list
   elements: str

@@ -15,6 +15,8 @@ description:
   - Runs on the host that has the CA's key, in a file or on a PKCS#11 token. Delegate the task to that host.
   - Revokes any certificate that the CA has signed, recorded or not, and writes C(crl.pem) and C(crl.der). Publishing
     them is up to you.
+  - For O(reason=keyCompromise), it also revokes its recorded certificates of the same keys, even if it has issued
+    none of the given ones.
   - Without O(certificates) it refreshes the CRL if that is due.
   - A key that a rotation has replaced still revokes its certificates and signs its own CRL, unless O(vault) bans it.
   - Before the first CRL, it imports the CA's earlier CRLs from the directory of O(certificate).
@@ -110,6 +112,12 @@ results:
       type: str
       returned: if it is from a former key or name of the CA
       version_added: 1.3.0
+    other_crls:
+      description: Paths of further CRLs to publish, such as those that list other certificates of a compromised key.
+      type: list
+      elements: str
+      returned: if there are any
+      version_added: 2.0.0
 former_crls:
   description: Paths of the CRLs of the CA's former keys and names, in PEM. Each has C(crl.der) in its directory.
   returned: if the CA has a former key or name

@@ -26,10 +26,13 @@ class Options(IncidentOptions, StateDirOptions):
     rebuilt: bool
     revoke_removed: bool
     _playbook_step: str | None
+    _crl_entries: list[dict[str, str]]
 
 
 #: The playbook's step that reads the vault's history.
 FIRST_STEP = "check"
+#: The step that follows the distribution of the CRLs.
+LAST_STEP = "confirm"
 
 
 class FileDetails(TypedDict, total=False):

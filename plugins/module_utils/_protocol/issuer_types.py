@@ -63,6 +63,8 @@ class _RecordedRevocation(TypedDict, total=False):
     recorded: bool
     #: The path of the CRL that lists the certificate, on the CA's machine. Merged rows and a former key's have it.
     crl: str
+    #: The paths of further CRLs to publish, such as those that list other certificates of a stolen key.
+    other_crls: list[str]
     #: The steps of the remedy in ``problem``, if it has any.
     remedies: list[dict[str, str]]
 

@@ -3,8 +3,8 @@
 
 """Revoke certificates with a CA key that is in a file on this host or on a token.
 
-1. A certificate belongs to the CA if its signature verifies; no record is needed. If none does, nothing else happens.
-2. For ``keyCompromise``, the other recorded certificates of the same key are revoked, too.
+1. A certificate belongs to the CA if its signature verifies; no record is needed.
+2. For ``keyCompromise``, the other recorded certificates of each given key are revoked, too.
 3. The revocations are recorded, and then the CRL is written, unless it would undo a revocation (_pki/ca/crl_update.py).
    The key is loaded only if a new CRL is due.
 

@@ -49,6 +49,7 @@ class RevokedValues(TypedDict, total=False):
     results: list[RevocationRow]
     crl: str
     msg: str
+    error_class: str
     #: The kind of the issuer, if only an errand or another module can ask it.
     waiting: str
 
@@ -132,8 +133,17 @@ def merge(attempts: Iterable[Attempt]) -> list[RevocationRow]:
             if row["state"] == "revoked" and result.get("crl"):
                 row.setdefault("crl", str(result["crl"]))
             earlier = merged.get(digest, row)
-            merged[digest] = max(earlier, row, key=_rank)  # on a tie, the earlier row wins
+            best = max(earlier, row, key=_rank)  # on a tie, the earlier row wins
+            merged[digest] = add_other_crls(best, [earlier, row])
     return list(merged.values())
+
+
+def add_other_crls(row: RevocationRow, answers: Iterable[RevocationRow]) -> RevocationRow:
+    """Return a row with the further CRLs that any answer about its certificate names."""
+    paths: set[str] = set()
+    for answer in answers:
+        paths.update(map(str, answer.get("other_crls", ())))
+    return {**row, "other_crls": sorted(paths)} if paths else row
 
 
 def _rank(row: RevocationRow) -> tuple[int, bool, bool]:

@@ -13,8 +13,9 @@
 3. Certificates are revoked only for keys that are retired with the host (ending_keys.py, unseen_hosts.py).
 4. With ``record`` or ``finish``, the host is recorded as retired, so that no later run generates keys on it.
 5. With ``finish``, the host's state directory is removed, and the vault no longer expects any key on the host.
-   The directory stays if it may contain another host's receipts.
-6. The open obligations are returned (_state/ledger/obligations.py). Only a certificate that is valid fails the run.
+   The directory stays if it may contain another host's receipts. Both wait while a key is left on a token.
+6. The open obligations are returned (_state/ledger/obligations.py).
+7. Once the playbook has given the members the new CRLs, a last call returns each ``crl_file`` that lacks them.
 
 Hosts that exist have a task each. One task retires all that have left the inventory, and searches the vault once.
 Only the hosts' own keys are assessed (retiring_survey.py). The calls of one playbook share an index of the history, so
@@ -26,6 +27,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from functools import partial
+from typing import cast
 
 from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import FormatError, HostError, KeyopsError, OptionError, StateError
@@ -85,6 +87,7 @@ from .._workflows.incidents import (
     unseen_hosts,
 )
 from .._workflows.incidents.retiring_survey import RetiringSurvey
+from .._workflows.incidents.stale_crl_files import Members
 
 #: The recorded state of each host of the run: those of this task, and ``other_hosts``.
 _States = Mapping[str, standing.HostState]
@@ -107,7 +110,7 @@ class _Plan:
         missing: The declared locations at which the search has found no key.
         ca_keys: A line for each CA's key that stays.
         people: A line for each delivery that a station leaves behind, and what to do.
-        requests: What to do about each request that a CA holds.
+        obligations: What the retirement leaves undone on the hosts.
         staying, omissions: The other keys on the host, and what its search has skipped.
         cautions: The lines of the report's section WARNING.
     """
@@ -125,7 +128,7 @@ class _Plan:
     missing: list[str] = field(default_factory=list)
     ca_keys: list[Remedy] = field(default_factory=list)
     people: list[str] = field(default_factory=list)
-    requests: list[str] = field(default_factory=list)
+    obligations: list[Obligation] = field(default_factory=list)
     staying: list[str] = field(default_factory=list)
     omissions: list[str] = field(default_factory=list)
     cautions: list[str] = field(default_factory=list)
@@ -185,14 +188,21 @@ class _DividedKeys:
         return replace(self, to_remove=to_remove, kept_files=kept_files)
 
 
-def run(task: ControllerTask[protocol.Options], inventory: foreign_keys.Inventory | None = None) -> TaskResult:
+def run(
+    task: ControllerTask[protocol.Options],
+    inventory: foreign_keys.Inventory | None = None,
+    members: Members | None = None,
+) -> TaskResult:
     """Retire a host: check that no key would be lost, and return the keys to remove and the certificates to revoke.
 
     Without ``inventory``, only the vault tells which keys hosts share.
     """
     task.vault.require_every_read()
     inventory = inventory or foreign_keys.Inventory()
+    members = members or Members()
     params = task.params
+    if params.get("_playbook_step") == protocol.LAST_STEP:
+        return _confirm_crls(task, members)  # 7
     hosts = named_hosts.parse(params["host"], task.hosts)
     if not hosts or (len(hosts) > 1 and params["found"] is not None):
         raise OptionError("host: name one host, or several without found")
@@ -210,7 +220,7 @@ def run(task: ControllerTask[protocol.Options], inventory: foreign_keys.Inventor
 
     build_roster(params["recovery_groups"])  # refuses invalid groups before the history is read
     history = _open_history(task)
-    result = _retire(task, history, hosts, states, inventory)
+    result = _retire(task, history, hosts, states, inventory, members)
     _keep_history(task, history)
     return result
 
@@ -248,6 +258,7 @@ def _retire(
     hosts: Sequence[str],
     states: _States,
     inventory: foreign_keys.Inventory,
+    members: Members,
 ) -> TaskResult:
     """Take the numbered steps for hosts that leave service, and return the task's result."""
     params = task.params
@@ -277,13 +288,16 @@ def _retire(
         if (params["record"] or params["finish"]) and not states[host].is_retired:  # 4
             _record_host_state(task, host, host_states.RETIRED)
             changed = True
-        if params["finish"]:  # 5
+        if params["finish"] and not _has_key_on_token(plan, host):  # 5
             changed |= _remove_state(task, host, keeps_directory=plan.keeps_state)
 
     still_open = revoked.list_obligations(Kind.REVOKE_RETIRED_KEY)  # 6
+    still_open += plan.obligations + _list_for_requests(task, hosts)
+    crl_files = []
     if params["finish"] and not task.check_mode:
-        still_open += _list_after_finish(task, known, hosts, revoked, still_open)
-    messages.report(*obligations.list_messages(still_open))
+        still_open += _list_from_vault(task, known, hosts, still_open)
+        crl_files = _find_crl_files(task, revoked.entries, members)
+        messages.report(*obligations.list_problems(still_open))
     return {
         "changed": changed,
         "results": [item.build_row() for item in plan.keys_to_remove],
@@ -292,7 +306,12 @@ def _retire(
         "compromised": _list_compromised(task.vault, certificates),
         "serials": [certificate.description["serial"] for certificate in certificates],
         "left": obligations.list_left(still_open),
-        "lines": _format_report(task, survey, plan, revoked, _list_last_steps(task, hosts, still_open)),
+        "lines": _format_report(
+            task, survey, plan, revoked, _list_last_sections(task, hosts, still_open, bool(crl_files))
+        ),
+        "_members": sorted({file.host for file in crl_files}),
+        "_crl_entries": revoked.entries,
+        "_is_finished": params["finish"],
         **remedies.build_member([*(obligation.remedy for obligation in still_open), *_list_remedies(plan)]),
     }
 
@@ -303,14 +322,13 @@ def _list_remedies(plan: _Plan) -> list[Remedy]:
     return [*of_shared, *plan.ca_keys, *(error.remedy for error in plan.unrecoverable)]
 
 
-def _list_after_finish(
+def _list_from_vault(
     task: ControllerTask[protocol.Options],
     known: RetiringSurvey,
     hosts: Sequence[str],
-    revoked: revocations.RevocationStatus,
     found: Sequence[Obligation],
 ) -> list[Obligation]:
-    """Return what the status lists for these hosts and ``found`` does not cover, and the members' obligations."""
+    """Return what the status lists for these hosts and ``found`` does not cover."""
     vault = task.vault
     recorded = unfinished_incidents.find_for_retired_hosts(
         vault,
@@ -321,10 +339,42 @@ def _list_after_finish(
         partial(incident_steps.list_identities, task.read_shared_keys),
         known.history.read_movements,
     )
-    crl_files = member_crls.find_affected(vault, task.hosts, revoked.ca_ids, revoked.newly_revoked)
-    outdated = stale_crl_files.find_outdated(vault, crl_files, task.list_key_locations)
-    of_members = stale_crl_files.list_for_retirement(outdated, task.inventory)
-    return [*recorded_obligations.list_for_retirement(recorded, found), *of_members]
+    return list(recorded_obligations.list_for_retirement(recorded, found))
+
+
+def _has_key_on_token(plan: _Plan, host: str) -> bool:
+    """Return whether a key is left on a host's token, and the operator has not accepted that."""
+    on_token = [item for item in plan.obligations if item.kind is Kind.SEARCH_TOKEN and item.host == host]
+    return bool(obligations.list_open(on_token))
+
+
+def _list_for_requests(task: ControllerTask[protocol.Options], hosts: Sequence[str]) -> list[Obligation]:
+    """Return an obligation for each request that a CA holds for these hosts."""
+    by_hand = task.params["revoked_by_hand"] if task.params["finish"] else ()
+    requests = unwanted_requests.find_of_hosts(task.vault, hosts)
+    return unwanted_requests.list_obligations(unwanted_requests.close_reported(task.vault, requests, by_hand))
+
+
+def _find_crl_files(
+    task: ControllerTask[protocol.Options], entries: Sequence[member_crls.CrlEntry], members: Members
+) -> list[member_crls.CrlFile]:
+    """Return each ``crl_file`` that must have one of the revocations, which an earlier step has recorded."""
+    return member_crls.find_affected(task.vault, task.hosts, entries, (), members.read_serials)
+
+
+def _confirm_crls(task: ControllerTask[protocol.Options], members: Members) -> TaskResult:
+    """Return what must still be done so that the members reject the revoked certificates."""
+    entries = cast(list[member_crls.CrlEntry], task.params["_crl_entries"])
+    files = _find_crl_files(task, entries, members)
+    still_open = stale_crl_files.list_obligations(
+        task.vault, files, members, task.list_key_locations, task.inventory, is_distributed=True
+    )
+    messages.report(*obligations.list_problems(still_open))
+    return {
+        "changed": False,
+        "left": obligations.list_left(still_open),
+        **remedies.build_member(obligation.remedy for obligation in still_open),
+    }
 
 
 def _list_compromised(vault: Vault, certificates: Sequence[Certificate]) -> list[str]:
@@ -378,10 +428,15 @@ def _plan_hosts(
         evidence = KeyEvidence(task.vault, ending, survey.archives)
         for locations in holders.find_proven_locations(evidence, host).values():
             plan.locations += locations
-        plan.cautions += host_keys.describe_if_no_keys_known(task.vault, host, {*ending, *keys.outliving})
+        known_ids = {*ending, *keys.outliving}
+        plan.cautions += host_keys.describe_if_no_keys_known(task.vault, host, known_ids)
+        if task.params["found"] is None and host in listed:  # otherwise its receipts have identified the vault
+            declared_keys = task.list_key_locations(host)
+            plan.obligations += host_keys.list_if_no_keys_known(
+                task.vault, host, {*known_ids, *known.proven[host]}, declared_keys
+            )
     if retiring_stations.may_have_people(hosts, survey, plan.locations, plan.outliving):
         plan.people = retiring_stations.describe_deliveries(task.vault, hosts)
-    plan.requests = unwanted_requests.list_steps(unwanted_requests.find_of_hosts(task.vault, hosts))
     key_notes.add_certificates(task.vault, host_keys.list_certificates(search, plan.ending))
     return plan
 
@@ -451,9 +506,9 @@ def _plan_removal(
     plan.omissions += selection.omissions
     plan.unrecoverable += unrecoverable
     plan.volumes += retiring_keys.describe_volumes(survey, host)
-    plan.cautions += retiring_keys.describe_banned_keys(task.vault, search, set(keys.staying))
+    plan.obligations += retiring_keys.list_banned_keys(task.vault, search, set(keys.staying))
     if is_searched:
-        plan.cautions += retiring_keys.describe_unsearched_tokens(task.vault, search, host, declared)
+        plan.obligations += _list_left_on_tokens(task, search, states, selection.staying, sharing)
 
     retiring = ending_keys.RetiringHost(
         host,
@@ -464,6 +519,20 @@ def _plan_removal(
         ends_removed_keys=params["revoke_removed"],
     )
     return _CheckedHost(retiring, _collect_spared_ids(keys, sharing.declarations), _explain_outliving(keys, ownership))
+
+
+def _list_left_on_tokens(
+    task: ControllerTask[protocol.Options],
+    search: HostSurvey,
+    states: _States,
+    staying: Collection[str],
+    sharing: _TokenSharing,
+) -> list[Obligation]:
+    """Return an obligation for each key that stays on a token, although no other host uses it."""
+    left = retiring_keys.find_left_on_tokens(task.vault, search, staying)
+    shared = token_removal.find_obstacles(task.vault, states.keys(), task.hosts, left, sharing.declarations)
+    unshared = sorted(left.keys() - shared.keys())
+    return [retiring_keys.explain_left_on_token(search.name, location, left[location]) for location in unshared]
 
 
 def _select_keys(
@@ -564,15 +633,18 @@ def _find_shared_successors(
     return successors
 
 
-def _list_last_steps(
-    task: ControllerTask[protocol.Options], hosts: Sequence[str], still_open: Sequence[Obligation]
-) -> list[str]:
-    """Return what the operator must do after a finished retirement."""
-    if task.check_mode or not task.params["finish"]:
+def _list_last_sections(
+    task: ControllerTask[protocol.Options], hosts: Sequence[str], still_open: Sequence[Obligation], has_members: bool
+) -> list[compromise_report.Section]:
+    """Return what the operator must do after a retirement. A report with nothing of that kind has no such section."""
+    if not (task.check_mode or task.params["finish"]):
         return []
-    condition = "Once this playbook succeeds, remove" if obligations.list_left(still_open) else "Remove"
+    is_open = bool(obligations.list_open(still_open))
+    condition = "Once this playbook succeeds, remove" if is_open or has_members else "Remove"
     listed = [host for host in hosts if host in task.hosts]
-    return [f"{condition} {host} from the inventory. Until then, provision and rotate fail for it." for host in listed]
+    advice = [f"{condition} {host} from the inventory. Until then, apply fails for it." for host in listed]
+    sections = compromise_report.list_closing_sections(still_open, advice, task.check_mode)
+    return [(heading, lines) for heading, lines in sections if lines != [compromise_report.NOTHING]]
 
 
 def _format_report(
@@ -580,7 +652,7 @@ def _format_report(
     survey: Survey,
     plan: _Plan,
     revoked: revocations.RevocationStatus,
-    last_steps: Sequence[str],
+    last_sections: Sequence[compromise_report.Section],
 ) -> list[str]:
     outliving = {key_id: reason for key_id, reason in plan.outliving.items() if key_id not in plan.ending}
     removed_paths = [item.key.path for item in plan.keys_to_remove]
@@ -596,13 +668,12 @@ def _format_report(
         ("People whose deliveries were open at the last run of people", plan.people),
         ("Other keys, which stay on the host", plan.staying),
         ("LUKS volumes, whose keyslots are left alone", plan.volumes),
-        *revoked.list_sections(task.check_mode, updates_members=False),
+        *revoked.list_sections(task.check_mode),
         ("Not revoked", _list_certificates_left_valid(task.vault, survey, outliving)),
-        ("Requests that a CA still holds", plan.requests),
         ("NOT recoverable", [str(error) for error in plan.unrecoverable]),
         ("Not searched", plan.omissions),
         ("WARNING", plan.cautions),
-        ("Left to do", last_steps),
+        *last_sections,
     ]
     return compromise_report.format_sections(sections)
 

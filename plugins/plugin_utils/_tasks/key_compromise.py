@@ -72,6 +72,7 @@ from .._state.ledger.obligations import Kind, Obligation
 from .._state.log import event_log, known_heads
 from .._state.vault.predicted import PredictedVault
 from .._workflows.incidents import (
+    certificates_of_stolen_cas,
     compromise_report,
     compromise_steps,
     failed_replacements,
@@ -91,13 +92,17 @@ from .._workflows.incidents.stolen_copies import FleetCopies
 
 
 def run(
-    task: ControllerTask[protocol.Options], owned: Sequence[OwnedItem] = (), members: Members | None = None
+    task: ControllerTask[protocol.Options],
+    owned: Sequence[OwnedItem] = (),
+    members: Members | None = None,
+    of_other_vaults: Sequence[OwnedItem] = (),
 ) -> TaskResult:
     """Ban stolen keys, take a compromised host out of service, and report what must be revoked and replaced.
 
     Args:
         owned: The inventory's items, which only a departure needs.
         members: What the variables of the hosts with a ``crl_file`` show.
+        of_other_vaults: The items that ``owned`` lacks, because their hosts use another vault.
     """
     members = members or Members()
     params = task.params
@@ -107,7 +112,7 @@ def run(
     if task.check_mode:
         task = replace(task, vault=PredictedVault.of(task.vault))
     if params["departed_owner"]:
-        return _run_departure(task, params["departed_owner"], owned, members)
+        return _run_departure(task, params["departed_owner"], owned, of_other_vaults, members)
     task.vault.require_every_read()  # only a departure runs as the archiver
     build_roster(params["recovery_groups"])  # refuses invalid groups before anything changes
 
@@ -128,11 +133,7 @@ def run(
 def _run_theft(task: ControllerTask[protocol.Options], history: HistoryIndex, members: Members) -> TaskResult:
     """Perform steps 1 to 5."""
     params = task.params
-    given_certificates = _read_certificate(params["certificate"])
-    _refuse_successor(task, given_certificates)
-    named_key_ids = {_require_key_id(task, key_id) for key_id in params["key_ids"]}
-    for certificate in given_certificates:
-        named_key_ids.add(certificate.key_id)
+    given_certificates, named_key_ids = _read_named_keys(task)
 
     host_key_ids: set[str] = set()
     changed = False
@@ -157,16 +158,17 @@ def _run_theft(task: ControllerTask[protocol.Options], history: HistoryIndex, me
     survey = _survey_stolen_keys(task, history, key_ids)
     undecided = _list_undecided_keys(task, history, key_ids)
     revoked = _record_revocations(task, history, survey, key_ids, copies)  # 4
-    archived = KeyEvidence(task.vault, key_ids & survey.archives.keys(), survey.archives)
-    files = recorded_copies.find_files(archived, fleet)
-    file_steps = recorded_copies.list_steps(files, searches, copies, managers)
-    crl_files = _find_crl_files(task, revoked)
+    files = recorded_copies.find_files(task.vault, survey.archives, key_ids, fleet)
+    old_hsm_keys = _find_old_hsm_keys(task, searches, undecided)
+    ca_key_ids = revoked.ca_key_ids | signing_register.find_claimed_ca_keys(task.vault, key_ids)
+    crl_files = _find_crl_files(task, revoked, members)
     disks = stolen_disk_keys.evaluate(task.vault, survey, key_ids, searches)
 
     still_open = list(compromise_steps.list_for_key_ids(unknown, undecided))
     still_open += _list_for_hosts(task, survey, key_ids, unknown, copies)
     still_open += _list_for_agents_and_rebuilding(task, survey, key_ids)
-    still_open += file_steps.obligations
+    still_open += compromise_steps.list_for_old_hsm_keys(old_hsm_keys)
+    still_open += recorded_copies.list_unreadable(files, searches, copies, managers)
     evidence = KeyEvidence(task.vault, key_ids, survey.archives)
     still_open += recorded_copies.list_for_plays(evidence, files, searches, copies, managers, task.inventory)
     # The reported host is searched only once it is rebuilt, and its services then have no stolen key.
@@ -177,13 +179,16 @@ def _run_theft(task: ControllerTask[protocol.Options], history: HistoryIndex, me
     still_open += _list_for_crl_files(task, crl_files, members)  # 5
     if params["found"] is not None:
         still_open += disks.obligations
+    still_open += _list_for_requests(task, key_ids, copies)
+    if _is_reporting(task):
+        still_open += _list_for_other_vaults(task, fleet, searches, key_ids)
+        still_open += certificates_of_stolen_cas.list_obligations(task.vault, ca_key_ids, managers, task.inventory)
     if params.get("_playbook_step") in protocol.REPORTING_STEPS:
         still_open += unsearched_holders.list_on_tokens(evidence, searches, managers, task.inventory)
         still_open += _list_from_vault(task, survey, key_ids, copies, still_open)
 
-    left = obligations.list_left(still_open)
-    advice = obligations.list_checks(still_open) + file_steps.manual
-    lines = _write_report(task, survey, key_ids, undecided, searches, copies, revoked, disks, left, advice)
+    sections = _list_sections(task, survey, key_ids, undecided, old_hsm_keys, copies, revoked, disks)
+    advice = _list_advice(task, survey, key_ids, ca_key_ids, copies, revoked)
     devices = stolen_disk_keys.list_devices(survey, key_ids)
     return {
         "changed": changed or bool(revoked.newly_revoked),
@@ -199,8 +204,21 @@ def _run_theft(task: ControllerTask[protocol.Options], history: HistoryIndex, me
         "revocation_reason": "keyCompromise",
         "_just_revoked": sorted(revoked.newly_revoked),
         **_report_obligations(task, still_open, crl_files),
-        "lines": lines,
+        "lines": _finish_report(task, sections, still_open, advice),
     }
+
+
+def _read_named_keys(task: ControllerTask[protocol.Options]) -> tuple[list[KnownCertificate], set[str]]:
+    """Return the certificate that the operator has given, if any, and the IDs of all keys that they have named."""
+    certificates = _read_certificate(task.params["certificate"])
+    _refuse_successor(task, certificates)
+    key_ids = {_require_key_id(task, key_id) for key_id in task.params["key_ids"]}
+    return certificates, key_ids.union(certificate.key_id for certificate in certificates)
+
+
+def _is_reporting(task: ControllerTask[protocol.Options]) -> bool:
+    """Return whether the task follows the playbook's replacements and revocations, or is the user's own."""
+    return task.params.get("_playbook_step") in (None, *protocol.REPORTING_STEPS)
 
 
 def _survey_stolen_keys(task: ControllerTask[protocol.Options], history: HistoryIndex, key_ids: set[str]) -> Survey:
@@ -215,21 +233,25 @@ def _survey_stolen_keys(task: ControllerTask[protocol.Options], history: History
 
 
 def _read_searches(task: ControllerTask[protocol.Options], fleet: Sequence[str]) -> dict[str, HostSurvey]:
-    """Return the survey of each host. The operator may leave out the hosts of other vaults."""
+    """Return the survey of each host, except for those of other vaults that the operator has left out."""
     found = task.params["found"]
     if found is None:
         return {}
-    searches = {}
-    left_out = []
-    for host in fleet:
-        if host not in found and task.uses_other_vault(host):
-            left_out.append(host)
-        else:
-            searches[host] = reading.read_searched_host(host, found.get(host))
-    if left_out:
-        cause = f"{len(left_out)} host(s) of another vault were not searched for copies, such as {left_out[0]}"
-        messages.report(Message("other-vault-not-covered", cause))
-    return searches
+    included = [host for host in fleet if host in found or not task.uses_other_vault(host)]
+    return {host: reading.read_searched_host(host, found.get(host)) for host in included}
+
+
+def _list_for_other_vaults(
+    task: ControllerTask[protocol.Options], fleet: Sequence[str], searched: Collection[str], key_ids: set[str]
+) -> list[Obligation]:
+    """Return the obligations for the hosts whose keys are, or may be, in another vault than the task's."""
+    steps = []
+    if task.params["found"] is not None:
+        steps += unsearched_holders.list_of_other_vaults([host for host in fleet if host not in searched])
+    host = task.params["host"]
+    if host and host in task.hosts:
+        steps += host_keys.list_if_no_keys_known(task.vault, host, key_ids, task.list_key_locations(host))
+    return steps
 
 
 def _excuse_offline_cas(
@@ -308,7 +330,11 @@ def _may_have_failed(task: ControllerTask[protocol.Options], host: str, location
 
 
 def _run_departure(
-    task: ControllerTask[protocol.Options], owner: str, owned: Sequence[OwnedItem], members: Members
+    task: ControllerTask[protocol.Options],
+    owner: str,
+    owned: Sequence[OwnedItem],
+    of_other_vaults: Sequence[OwnedItem],
+    members: Members,
 ) -> TaskResult:
     """Record that an owner has left or returned. The result names no key and no host, so none is searched."""
     resolved = resolve_owner(task.vault, owner, owned, task.hosts)
@@ -317,19 +343,26 @@ def _run_departure(
     address = "" if given == name else given
     departure = Departure(task.vault, task.log, name, task.params, task.check_mode, task.inventory, address)
     outcome = departure.cancel() if task.params["returned"] else departure.record(owned, task.hosts)
-    crl_files = _find_crl_files(task, outcome.revoked)
+    crl_files = _find_crl_files(task, outcome.revoked, members)
     still_open = outcome.revoked.list_obligations(Kind.FINISH_DEPARTURE)
     still_open += lost_records.list_obligations()
     still_open += _list_for_crl_files(task, crl_files, members)
     if task.params.get("_playbook_step") in protocol.REPORTING_STEPS:
         still_open += unsearched_holders.list_for_departure(KeyEvidence(task.vault, outcome.key_ids), task.hosts)
-    left = obligations.list_left(still_open)
-
-    manual_steps = obligations.list_checks(still_open) + outcome.manual_steps
-    if outcome.copies:
-        manual_steps.append("Remove the keys that may still be on hosts, as described above.")
+    if not task.params["returned"]:
+        still_open += unsearched_holders.list_items_of_other_vaults(of_other_vaults, {name, given})
     requests = unwanted_requests.find_of_keys(task.vault, task.hosts, outcome.key_ids)
-    manual_steps += unwanted_requests.list_steps(requests)
+    remaining = unwanted_requests.close_reported(task.vault, requests, task.params["revoked_by_hand"])
+    still_open += unwanted_requests.list_obligations(remaining)
+
+    advice = [*outcome.manual_steps, *(message.format() for message in resolved.advice)]
+    if outcome.copies:
+        advice.append("Remove the keys that may still be on hosts, as described above.")
+    if of_other_vaults:
+        option = format_option("keyops_vault_of", of_other_vaults[0].host)
+        advice.append(
+            f"Some hosts use another vault. If that has keys of this person, repeat the command with {option}"
+        )
     return {
         "changed": outcome.changed,
         "key_ids": [],
@@ -344,31 +377,25 @@ def _run_departure(
         "revocation_reason": "cessationOfOperation",
         "_just_revoked": sorted(outcome.revoked.newly_revoked),
         **_report_obligations(task, still_open, crl_files),
-        "lines": _finish_report(
-            task, outcome.sections, [*left, *manual_steps, *(message.format() for message in resolved.advice)]
-        ),
+        "lines": _finish_report(task, outcome.sections, still_open, advice),
     }
 
 
 def _find_crl_files(
-    task: ControllerTask[protocol.Options], revoked: revocations.RevocationStatus
+    task: ControllerTask[protocol.Options], revoked: revocations.RevocationStatus, members: Members
 ) -> list[member_crls.CrlFile]:
     """Return each ``crl_file`` that must have one of the revocations."""
     just_revoked = {*revoked.newly_revoked, *(task.params.get("_just_revoked") or ())}
-    return member_crls.find_affected(task.vault, task.hosts, revoked.ca_ids, just_revoked)
+    return member_crls.find_affected(task.vault, task.hosts, revoked.entries, just_revoked, members.read_serials)
 
 
 def _list_for_crl_files(
     task: ControllerTask[protocol.Options], files: Sequence[member_crls.CrlFile], members: Members
 ) -> list[Obligation]:
-    """Return what must still be done so that the members reject the revoked certificates."""
-    outdated = stale_crl_files.find_outdated(task.vault, files, task.list_key_locations)
-    blocked = stale_crl_files.list_blocked(outdated, members, task.inventory)
-    if task.params.get("_playbook_step") != protocol.LAST_STEP:
-        return blocked
-    listed = {(obligation.host, obligation.location) for obligation in blocked}
-    others = [file for file in files if (file.host, file.key) not in listed]
-    return [*blocked, *stale_crl_files.list_unconfirmed(others, members, is_theft=not task.params["departed_owner"])]
+    is_distributed = task.params.get("_playbook_step") == protocol.LAST_STEP
+    return stale_crl_files.list_obligations(
+        task.vault, files, members, task.list_key_locations, task.inventory, is_distributed
+    )
 
 
 def _list_from_vault(
@@ -379,17 +406,13 @@ def _list_from_vault(
     found: Sequence[Obligation],
 ) -> list[Obligation]:
     """Return what the vault shows for the stolen keys, and the run's own obligations in ``found`` do not cover."""
-
-    def is_accounted_for(host: str) -> bool:
-        return host in copies or (host in task.hosts and task.uses_other_vault(host))
-
     hosts = set(host_keys.list_in_service(task.vault, {*task.hosts, "localhost"}))
     recorded = unfinished_incidents.find_for_stolen_keys(task.vault, survey.archives, key_ids, hosts)
     keys_in_use = {key.key_id for key in stolen_copies.list_in_use(copies)}
     evidence = KeyEvidence(task.vault, key_ids, survey.archives)
-    steps = list(recorded_obligations.list_for_theft(recorded, found, keys_in_use, is_accounted_for))
+    steps = list(recorded_obligations.list_for_theft(recorded, found, keys_in_use, lambda host: host in copies))
 
-    left_out = [host for host in evidence.certified if host in hosts and not is_accounted_for(host)]
+    left_out = [host for host in evidence.certified if host in hosts and host not in copies]
     steps += unsearched_holders.list_left_out(evidence, left_out)
     return steps + unsearched_holders.list_for_theft(evidence, {*task.hosts, *copies})
 
@@ -397,8 +420,9 @@ def _list_from_vault(
 def _report_obligations(
     task: ControllerTask[protocol.Options], still_open: Sequence[Obligation], crl_files: Sequence[member_crls.CrlFile]
 ) -> TaskResult:
-    """Warn of the obligations that do not fail the run, and return the results that decide how the playbook ends."""
-    messages.report(*obligations.list_messages(still_open))
+    """Report the problems of a step that reports, and return the results that decide how the playbook ends."""
+    if _is_reporting(task) and not task.check_mode:
+        messages.report(*obligations.list_problems(still_open))
     return {
         "left": obligations.list_left(still_open),
         **remedies.build_member(obligation.remedy for obligation in still_open),
@@ -605,18 +629,18 @@ def _list_undecided_keys(task: ControllerTask[protocol.Options], history: Histor
     return sorted(claimed - standing.find_banned(task.vault, claimed))
 
 
-def _describe_old_hsm_keys(
+def _find_old_hsm_keys(
     task: ControllerTask[protocol.Options], searches: Mapping[str, HostSurvey], undecided: Collection[str]
-) -> list[str]:
-    """Return a line for each other key that the compromised host could use, unless the operator has spared it."""
+) -> dict[str, str]:
+    """Return, by key ID, the HSM of each other key that the compromised host could use, unless it is spared."""
     host = task.params["host"]
     if not host:
-        return []
+        return {}
     hsms = shared_hsm_keys.find_old_keys(task.vault, host, searches, task.read_shared_keys)
     if not hsms or standing.read_host(task.vault, host).is_rebuilt:
-        return []
+        return {}
     omitted = {*undecided, *task.params["spared"]}
-    return [f"{key_id} on {hsm}" for key_id, hsm in hsms.items() if key_id not in omitted]
+    return {key_id: hsm for key_id, hsm in hsms.items() if key_id not in omitted}
 
 
 def _find_unknown_key_ids(
@@ -780,19 +804,17 @@ def _find_recoverable(survey: Survey, key_ids: set[str]) -> set[str]:
     return recoverable
 
 
-def _write_report(
+def _list_sections(
     task: ControllerTask[protocol.Options],
     survey: Survey,
     key_ids: set[str],
     undecided: list[str],
-    searches: Mapping[str, HostSurvey],
+    old_hsm_keys: Mapping[str, str],
     copies: FleetCopies,
     revoked: revocations.RevocationStatus,
     disks: stolen_disk_keys.DiskOutcome,
-    remaining_steps: list[str],
-    advice: list[str],
-) -> list[str]:
-    """Return the lines of the report on a key compromise, and write them to the file ``dest``, except in check mode."""
+) -> list[compromise_report.Section]:
+    """Return the sections of the report on a key compromise, up to what is left to do."""
     host = task.params["host"]
     check_mode = task.check_mode
     of_plays = stolen_copies.list_in_use_by_plays(copies)
@@ -801,8 +823,7 @@ def _write_report(
     failure_by_host = _read_failures(task, copies)
     replaced = []
     unconfirmed = []
-    rotations = KeyEvidence(task.vault, key_ids).replacements
-    for rotation in rotations:
+    for rotation in KeyEvidence(task.vault, key_ids).replacements:
         description = f"{rotation.host}:{rotation.location} (key {rotation.key_id[:16]})"
         on_host = copies.get(rotation.host, stolen_copies.HostCopies())
         if on_host.uses_at(rotation.location, rotation.key_id):
@@ -815,7 +836,7 @@ def _write_report(
         else:
             replaced.append(description)
 
-    old_hsm_keys = _describe_old_hsm_keys(task, searches, undecided)
+    on_hsms = [f"{key_id} on {hsm}" for key_id, hsm in old_hsm_keys.items()]
     failures = [f"{name}: {failure}" for name, failure in failure_by_host.items()]
     left_out = _find_left_out(task, copies)
     tried = {name: on_host for name, on_host in copies.items() if name not in left_out}
@@ -825,7 +846,7 @@ def _write_report(
     sections: list[compromise_report.Section] = [
         ("Would be banned" if check_mode else "Banned", sorted(key_ids)),
         (f"NOT banned: {host} used them, but the vault does not record them as its keys", undecided),
-        (f"NOT banned: old keys on a shared HSM that {host} could use", old_hsm_keys),
+        (f"NOT banned: old keys on a shared HSM that {host} could use", on_hsms),
     ]
     if host:
         sections.append(("WARNING", host_keys.describe_if_no_keys_known(task.vault, host, key_ids)))
@@ -844,20 +865,25 @@ def _write_report(
         ("Not checked", unchecked),
         ("Exposed", list(compromise_report.describe_exposure(survey, key_ids))),
     ]
-    # No run can verify these steps, so they do not fail it.
-    manual_steps = advice + compromise_report.list_steps_for_senders(survey, key_ids)
-    manual_steps += compromise_report.list_steps_for_people(_list_origins(task, survey, key_ids))
-    ca_key_ids = revoked.ca_key_ids | signing_register.find_claimed_ca_keys(task.vault, key_ids)
-    manual_steps += compromise_report.list_steps_for_cas(
-        ca_key_ids, known_keys.find_recertified(task.vault, ca_key_ids)
-    )
-    manual_steps += compromise_report.list_steps_for_trust(revoked)
-    manual_steps += _list_steps_for_requests(task, key_ids, {rotation.host for rotation in rotations}, copies)
-    if old_hsm_keys:
-        manual_steps.append(compromise_report.DECIDE_OLD_HSM_KEYS)
-    if unchecked and not remaining_steps:
-        manual_steps.append(compromise_report.CHECK_BY_HAND)
-    return _finish_report(task, sections, remaining_steps + manual_steps)
+    return sections
+
+
+def _list_advice(
+    task: ControllerTask[protocol.Options],
+    survey: Survey,
+    key_ids: set[str],
+    ca_key_ids: set[str],
+    copies: FleetCopies,
+    revoked: revocations.RevocationStatus,
+) -> list[str]:
+    """Return the steps that the run cannot verify, and that therefore do not fail it."""
+    advice = compromise_report.list_steps_for_senders(survey, key_ids)
+    advice += compromise_report.list_steps_for_people(_list_origins(task, survey, key_ids))
+    advice += compromise_report.list_steps_for_cas(ca_key_ids)
+    advice += compromise_report.list_steps_for_trust(revoked)
+    if any(on_host.unchecked for on_host in copies.values()):
+        advice.append(compromise_report.CHECK_BY_HAND)
+    return advice
 
 
 def _list_origins(task: ControllerTask[protocol.Options], survey: Survey, key_ids: set[str]) -> list[str]:
@@ -870,27 +896,31 @@ def _list_origins(task: ControllerTask[protocol.Options], survey: Survey, key_id
     return [proof.location for proof in proofs]
 
 
-def _list_steps_for_requests(
-    task: ControllerTask[protocol.Options], key_ids: set[str], rotated_hosts: set[str], copies: FleetCopies
-) -> list[str]:
-    """Return a step for each request that a CA holds for a stolen key, or for a successor that was abandoned."""
-    affected = rotated_hosts | {key.host for key in stolen_copies.list_in_use(copies)}
+def _list_for_requests(
+    task: ControllerTask[protocol.Options], key_ids: set[str], copies: FleetCopies
+) -> list[Obligation]:
+    """Return an obligation for each request that a CA holds for a stolen key, or for an abandoned successor."""
+    affected = {rotation.host for rotation in KeyEvidence(task.vault, key_ids).replacements}
+    affected.update(key.host for key in stolen_copies.list_in_use(copies))
     if task.params["host"]:
         affected.add(task.params["host"])
     requests = unwanted_requests.find_after_theft(task.vault, task.hosts, key_ids, affected)
-    return unwanted_requests.list_steps(requests)
+    remaining = unwanted_requests.close_reported(task.vault, requests, task.params["revoked_by_hand"])
+    return unwanted_requests.list_obligations(remaining)
 
 
 def _finish_report(
-    task: ControllerTask[protocol.Options], sections: list[compromise_report.Section], remaining_steps: list[str]
+    task: ControllerTask[protocol.Options],
+    sections: list[compromise_report.Section],
+    still_open: Sequence[Obligation],
+    advice: Sequence[str],
 ) -> list[str]:
-    """Return the lines of a report. Except in check mode, add what is left to do, and write them to ``dest``.
+    """Return the lines of a report with what is left to do. Except in check mode, write them to ``dest``.
 
     With ``dest``, the returned lines are for the screen, so long lists of hosts are shortened.
     """
-    sections = [("Reason", [task.params["reason"]]), *sections]
-    if not task.check_mode:
-        sections.append(("Left to do", remaining_steps or ["Nothing."]))
+    closing = compromise_report.list_closing_sections(still_open, advice, task.check_mode)
+    sections = [("Reason", [task.params["reason"]]), *sections, *closing]
     lines = compromise_report.format_sections(sections)
     if not task.params["dest"]:
         return lines

@@ -25,7 +25,7 @@ def test_a_pending_request_is_shown_until_it_is_fetched(load: Load) -> None:
 
 
 def test_a_retirement_names_the_pending_request(load: Load) -> None:
-    outcome = load("pending-request").play("retire_host", keyops_host="web1", keyops_reason="replaced")
+    outcome = load("pending-request").play("retire_host", succeeds=False, keyops_host="web1", keyops_reason="replaced")
     assert "Have the CA deny request 1 " in outcome.screen
 
 

@@ -21,6 +21,8 @@ from unittest import mock
 
 import pytest
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import open_requests
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 from simulation import history, pki, speedups
 from simulation.clock import Clock
 from simulation.player import playbooks
@@ -187,6 +189,13 @@ def prove(fleet: Fleet) -> None:
     """Have all agents prove their keys."""
     for agent in fleet.world.office.list_current():
         agent.files.prove(fleet.world.vault_path)
+
+
+def hold_request(fleet: Fleet, host: str, key_id: str) -> None:
+    """Note that a CA holds request 7 of a host for a key."""
+    finding = open_requests.Finding("/etc/ssl/held.pem", key_id, order="0" * 64, reference="7", is_answered=False)
+    with SqliteVault(fleet.site.shared["keyops_vault"]["path"]) as vault:
+        open_requests.record(vault, host, [finding])
 
 
 def remove_declarations(fleet: Fleet) -> None:

@@ -11,6 +11,7 @@ import hashlib
 import json
 import re
 import shutil
+from collections.abc import Sequence
 from pathlib import Path
 
 from cryptography import x509
@@ -136,11 +137,25 @@ class Authority:
         self.certificate = self._certify_ca("Issuing CA", self._key, days=730)
         self.certificate_path.write_bytes(self.certificate.public_bytes(PEM) + self.root.public_bytes(PEM))
 
-    def write_root_crl(self) -> Path:
-        """Write an empty CRL of the root, without which no ``crl_file`` is complete. Return its path."""
+    def certify_with_root(self, public_key: ec.EllipticCurvePublicKey) -> x509.Certificate:
+        """Return a certificate of the root, which no inventory declares."""
         now = self._clock.now()
+        builder = x509.CertificateBuilder().issuer_name(self.root.subject).subject_name(_build_name("foreign"))
+        builder = builder.public_key(public_key).serial_number(x509.random_serial_number())
+        builder = builder.not_valid_before(now).not_valid_after(now + datetime.timedelta(days=365))
+        identifier = x509.AuthorityKeyIdentifier.from_issuer_public_key(self._root_key.public_key())
+        return _sign(builder.add_extension(identifier, critical=False), self._root_key)
+
+    def write_root_crl(self, serials: Sequence[int] = (), signed: datetime.datetime | None = None) -> Path:
+        """Write a CRL of the root, without which no ``crl_file`` is complete. Return its path."""
+        now = signed or self._clock.now()
         builder = x509.CertificateRevocationListBuilder().issuer_name(self.root.subject)
         builder = builder.last_update(now).next_update(now + datetime.timedelta(days=365))
+        identifier = x509.AuthorityKeyIdentifier.from_issuer_public_key(self._root_key.public_key())
+        builder = builder.add_extension(identifier, critical=False)
+        for serial in serials:
+            entry = x509.RevokedCertificateBuilder().serial_number(serial).revocation_date(now)
+            builder = builder.add_revoked_certificate(entry.build())
         path = self.directory / "root.crl"
         path.write_bytes(builder.sign(self._root_key, hashes.SHA256()).public_bytes(PEM))
         return path

@@ -85,7 +85,7 @@ def _unwrap(screen):
 
 
 def _list_unwanted(screen):
-    return re.findall(r"Have the CA deny request (\d+) ", screen)
+    return sorted(set(re.findall(r"Have the CA deny request (\d+) ", screen)))
 
 
 def _follow_remedy(outcome):
@@ -238,10 +238,12 @@ def test_retirement_names_an_uncollected_request_and_removes_the_state_directory
     site.succeed("provision")
     site.ca.approve("1")
 
-    outcome = site.succeed("retire_host", keyops_host="web1", keyops_reason="a test")
+    outcome = site.run("retire_host", keyops_host="web1", keyops_reason="a test")
 
-    assert _list_unwanted(outcome.screen) == ["1"]
+    assert _list_unwanted(outcome.message) == ["1"]
     assert not (site.directory / "web1/state").exists()
+    assert "a CA still holds request 1 " in _unwrap(site.run("status").screen)
+    site.succeed("retire_host", keyops_host="web1", keyops_reason="a test", keyops_revoked_by_hand="request:1")
     assert "request 1 of" not in _unwrap(site.succeed("status").screen)
 
 

@@ -184,14 +184,13 @@ def test_later_plays_run_if_only_an_encrypted_file_without_an_item_is_left(simul
 
 
 @pytest.mark.system
-def test_an_encrypted_file_that_has_changed_since_its_archiving_is_only_reported(simulation):
+def test_an_encrypted_file_that_has_changed_since_its_archiving_keeps_the_incident_open(simulation):
     path, stolen_id = archive_without_item(simulation.world, passphrase=services.PASSPHRASE)
     later = datetime.datetime(2100, 1, 1, tzinfo=datetime.timezone.utc).timestamp()
     os.utime(path, (later, later))
 
     outcome = report_theft(simulation.world, stolen_id)
-    assert outcome.succeeded, outcome.message
-    assert f"had a stolen key in {path}. That file has changed since" in outcome.screen
+    assert f"had a stolen key in {path}, and cannot read that file" in outcome.message
 
     search = {"passphrases": [{"passphrase": services.PASSPHRASE}]}
     outcome = report_theft(simulation.world, stolen_id, keyops_audit_search=search)
@@ -208,7 +207,7 @@ def test_the_former_directory_of_a_key_without_an_item_is_not_searched(simulatio
 
     outcome = report_theft(simulation.world, stolen_id, keyops_audit_search={"max_files": 200})
 
-    assert outcome.succeeded, outcome.message
+    assert "has not found it there" in outcome.message and "reached a limit" not in outcome.message
 
 
 @pytest.mark.system
@@ -229,7 +228,7 @@ def test_a_host_whose_search_reached_a_limit_is_not_called_unreachable(simulatio
 
 
 @pytest.mark.system
-def test_a_deleted_key_without_an_item_leaves_nothing_to_do(simulation):
+def test_a_deleted_key_without_an_item_is_left_to_do_until_it_is_declared_absent(simulation):
     world = simulation.world
     host = world.add_host("old-files", "other")
     assert play(world, "provision").succeeded
@@ -239,8 +238,11 @@ def test_a_deleted_key_without_an_item_leaves_nothing_to_do(simulation):
 
     outcome = report_theft(world, stolen_id)
 
-    assert outcome.succeeded, outcome.message
+    assert "give it an item with state: absent" in outcome.message
     assert "Not checked" not in outcome.screen
+    host.items["old-files"] = {**item, "state": "absent"}
+    play(world, "apply")
+    assert report_theft(world, stolen_id).succeeded
 
 
 @pytest.mark.system

@@ -112,7 +112,7 @@ def test_a_compromise_names_a_copy_without_a_seed(simulation, host, key_ids):
     assert f"{copy}: this ml-kem-768 key is in the expanded form without a seed" in outcome.screen
     assert "with OpenSSL 3.5 or later, 'openssl pkey -in FILE -pubout -outform DER | sha256sum" in outcome.screen
     assert compute_key_id(copy.read_bytes()) == key_ids["kem-files"]
-    assert "Look at what was not checked" in outcome.screen and "Nothing." not in outcome.screen
+    assert "Look at what was not checked" in outcome.screen.partition("Advice, which")[2]
 
     copy.unlink()
     screen = play(simulation, Run("compromise", variables)).screen

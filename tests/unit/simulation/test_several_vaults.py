@@ -13,6 +13,7 @@ from unittest import mock
 
 import pytest
 from faults import outside
+from plays import problem_ends
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
@@ -92,7 +93,7 @@ def test_a_host_of_the_default_vault_needs_no_selection(simulation):
     assert "keyops_vault_of" not in refused.output
 
 
-def test_a_compromise_may_leave_out_only_the_hosts_of_another_vault(simulation):
+def test_a_compromise_fails_for_the_hosts_of_another_vault_that_it_leaves_out(simulation):
     fleet = Fleet(simulation.world, "www")
     neighbour = simulation.world.add_host("www")
     fleet.succeed("provision")
@@ -101,8 +102,13 @@ def test_a_compromise_may_leave_out_only_the_hosts_of_another_vault(simulation):
     partial = fleet.play("compromise", keyops_hosts=fleet.production.name, **theft)
     assert f"keyops_hosts were not searched: {neighbour.name}." in partial.message
 
-    outcome = fleet.succeed("compromise", keyops_hosts=f"all:!{fleet.staging.name}", **theft)
-    assert "1 host(s) of another vault were not searched" in outcome.screen
+    theft["keyops_hosts"] = f"all:!{fleet.staging.name}"
+    problem_ends.check(
+        "other-vault-not-covered",
+        lambda added: fleet.play("compromise", **theft, **added),
+        "with all hosts included",
+        lambda _problem: theft.pop("keyops_hosts"),
+    )
 
 
 def test_a_service_of_another_vault_does_not_stop_a_departure(simulation):
@@ -113,10 +119,14 @@ def test_a_service_of_another_vault_does_not_stop_a_departure(simulation):
         item["key_owner"] = "alice@example.com"
     fleet.succeed("provision")
     departure = {"keyops_departed_owner": "alice@example.com", "keyops_reason": "left"}
-    assert f"-e keyops_vault_of={fleet.staging.name}" in fleet.succeed("compromise", **departure).screen
+    outcome = fleet.play("compromise", **departure)
+    (problem,) = outcome.problems
+    assert f"-e keyops_vault_of={fleet.staging.name}" in problem.text and not outcome.has_failed_task
 
     refused = fleet.play("compromise", keyops_vault_of=fleet.staging.name, **departure)
     assert "a service or CA depends on a key" in refused.message
+    fleet.staging.items["www"]["state"] = "absent"
+    assert f"-e keyops_vault_of={fleet.staging.name}" in fleet.succeed("compromise", **departure).screen
 
 
 def test_a_copy_on_a_host_of_another_vault_does_not_stop_a_rotation(simulation):

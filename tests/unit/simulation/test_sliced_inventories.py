@@ -101,7 +101,9 @@ def test_a_banned_root_is_dropped_although_an_unknown_host_needs_it(fleet):
     remove_hosts(fleet, "web2")
     stolen = Path(fleet.root["certificate"]).read_text()
 
-    fleet.run("compromise", keyops_compromised_keys=[key_id(fleet.root["key"])], keyops_reason="theft")
+    fleet.run(
+        "compromise", "from a stolen CA", keyops_compromised_keys=[key_id(fleet.root["key"])], keyops_reason="theft"
+    )
     fleet.run("rotate")
 
     assert stolen not in fleet.read("ca_file")

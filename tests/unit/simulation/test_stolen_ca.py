@@ -14,7 +14,7 @@ from issuers.authorities import verify_with_openssl
 from issuers.declared_ca import declare_root_ca, sign_root_certificate
 from issuers.new_fleet import NewFleet, build_issuer, verifies
 from key_files.post_quantum_files import compute_key_id, openssl
-from plays import story
+from plays import problem_ends, story
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
@@ -42,11 +42,14 @@ def test_the_steps_for_a_stolen_root_replace_what_it_certified(simulation, by_ce
     stolen_id = compute_key_id(Path(ca["key"]).read_bytes())
     stolen = {"keyops_compromised_certificate": root} if by_certificate else {"keyops_compromised_keys": [stolen_id]}
 
-    report = play(world, "compromise", keyops_reason="stolen", **stolen)
+    with mock.patch.dict(os.environ, world.build_environment()):
+        outcome = playbooks.play(world.build_site(), Run("compromise", {"keyops_reason": "stolen", **stolen}))
 
+    report = outcome.screen
+    assert [problem.id for problem in outcome.problems] == ["certificates-from-stolen-ca"]
     assert f"The thief can issue certificates with key {stolen_id[:16]}" in report
     assert ("Remove each self-signed certificate above" in report) == by_certificate
-    assert "give it a certificate for a new key" in report
+    assert "has a certificate for its new key" in report
     assert "Nothing." not in report
 
     sign_root_certificate(ca, root)
@@ -89,7 +92,9 @@ class TwoTiers:
 
     def report_theft(self, item):
         copy = shutil.copy(item["certificate"], self.fleet.directory / "stolen.pem")
-        return self.succeed("compromise", keyops_compromised_certificate=str(copy), keyops_reason="stolen").screen
+        outcome = self.play("compromise", keyops_compromised_certificate=str(copy), keyops_reason="stolen")
+        assert not outcome.has_failed_task, outcome.message
+        return outcome.screen
 
     def revoke_intermediate(self, certificate):
         options = build_issuer(self.root)["authority"]
@@ -123,7 +128,7 @@ def test_rotate_replaces_what_a_stolen_intermediate_has_certified(tmp_path, ca_h
 
     report = site.report_theft(site.issuing)
 
-    assert "Its CA has a new key and certificate, so run the playbook rotate" in " ".join(report.split())
+    assert f"from a stolen CA: web1:{site.leaf['key']}" in report.partition("Left to do")[2]
     assert "certificate revoked" in site.verify_with_crls()
     assert site.is_flagged()
     assert FROM_REVOKED_CA in site.succeed("provision").output
@@ -132,6 +137,16 @@ def test_rotate_replaces_what_a_stolen_intermediate_has_certified(tmp_path, ca_h
     assert "stdin: OK" in site.verify_with_crls()
     assert not site.is_flagged()
     assert not site.succeed("rotate").changed
+
+
+def test_compromise_fails_until_the_certificates_of_a_stolen_ca_are_replaced(tmp_path):
+    site = TwoTiers(tmp_path)
+    theft = {"keyops_compromised_keys": [compute_key_id(Path(site.issuing["key"]).read_bytes())]}
+
+    def compromise(added):
+        return site.play("compromise", keyops_reason="stolen", **theft, **added)
+
+    problem_ends.check("certificates-from-stolen-ca", compromise, "run apply", lambda _problem: site.succeed("apply"))
 
 
 @pytest.mark.full

@@ -4,7 +4,7 @@
 """Have a CA's former keys revoke their own certificates and renew their CRLs, like the current key.
 
 1. Before anything is written, the vault's bans are requested if a former key has work. A banned key signs nothing.
-2. A stolen key's recorded certificates are revoked under all keys of the CA.
+2. A stolen key's recorded certificates are revoked under all keys of the CA, whichever CA has issued the given one.
 3. A former key that cannot renew its CRL never stops the current one. It is a problem once that CRL is overdue.
 4. After a revocation, each key that can sign lists it (_pki/ca/shared_revocations.py), even if its own key cannot.
 
@@ -52,7 +52,7 @@ def run_with_each_key(task: _Task, ca: CertificateAuthority, certificates: Seque
     """Call ``run`` for the CA's current key and its former ones, and merge the outcomes. ``certificates`` has DER."""
     formers = former_keys.find(task.params, ca)
     if not formers:
-        return run(task, ca, [])
+        return _run_with_only_key(task, ca, certificates, run)
 
     usable = [former for former in formers if not former.has_expired]
     cas = [ca, *(former.ca for former in usable)]
@@ -65,21 +65,35 @@ def run_with_each_key(task: _Task, ca: CertificateAuthority, certificates: Seque
         return FlowResult(False, [], relay=f"{BANS_NEEDED} {key_ids}")
     banned = notes.get("banned", []) if notes else []
 
-    params = task.params.copy()
-    params["certificates"] = [pem.write("CERTIFICATE", der).decode() for der in offered]
-    merger = _Merger(replace(task, params=params), offered, run, [ca, *(former.ca for former in formers)])
+    merger = _Merger(_offer(task, offered), offered, run, [ca, *(former.ca for former in formers)])
     for former in formers:
         if former.ca.key_id in banned:
-            merger.record_without_key(former, "is banned")
+            merger.add_banned(former)
         else:
             merger.add(former, former in busy)
 
     if revokes:  # 4
-        merger.share(params["key"], ca)
+        merger.share(task.params["key"], ca)
         for former in usable:
             if former.ca.key_id not in banned and not former.is_file_missing:
                 merger.share(former.key, former.ca)
     return merger.finish(len(certificates), [former for former in usable if former.ca.key_id not in banned])
+
+
+def _run_with_only_key(task: _Task, ca: CertificateAuthority, certificates: Sequence[bytes], run: _Run) -> _Outcome:
+    """Call ``run`` for a CA without former keys. For its own certificates, ``run`` finds the related ones itself."""
+    foreign = [der for der in certificates if not _has_signed(ca, der)]
+    related = [der for der in _list_related(task.params, [ca], foreign) if der not in certificates]  # 2
+    if not related:
+        return run(task, ca, [])
+    offered = [*certificates, *related]
+    return _Merger(_offer(task, offered), offered, run, [ca]).finish(len(certificates), [])
+
+
+def _offer(task: _Task, certificates: Sequence[bytes]) -> _Task:
+    params = task.params.copy()
+    params["certificates"] = [pem.write("CERTIFICATE", der).decode() for der in certificates]
+    return replace(task, params=params)
 
 
 def _has_signed(ca: CertificateAuthority, der: bytes) -> bool:
@@ -93,15 +107,14 @@ def _list_related(
     params: protocol.Options, cas: Sequence[CertificateAuthority], certificates: Sequence[bytes]
 ) -> list[bytes]:
     """Return the other recorded certificates of the keys that are revoked as compromised."""
-    own = [der for der in certificates if any(_has_signed(ca, der) for ca in cas)]
-    if not own or params["reason"] != KEY_COMPROMISE:
+    if not certificates or params["reason"] != KEY_COMPROMISE:
         return []
-    key_ids = {identity.key_id_of_certificate(der) for der in own}
+    key_ids = {identity.key_id_of_certificate(der) for der in certificates}
     related = []
     for ca in cas:
         records = Records(params["records"], params["certificate"], ca.key_id)
         try:
-            for certificate in former_keys.iterate_unexpired(records, key_ids):
+            for certificate in former_keys.iterate_unexpired(records, key_ids - {ca.key_id}):
                 related.append(certificate.public_bytes(Encoding.DER))
         except KeyopsError as error:
             cause = f"Another certificate of a stolen key may not be revoked: {error.cause}"
@@ -142,6 +155,8 @@ class _Merger:
         self._changed = current.changed
         self._rows = list(current.results)
         self._error_class = current.relay
+        self._other_crls: list[str] = []
+        self._of_banned_keys: list[bytes] = []
         self._extra: dict[str, Any] = {"former_crls": [], **current.extra, "former_dates": []}
         self._note_renewal(current)
 
@@ -164,6 +179,11 @@ class _Merger:
             messages.report(Message("overdue-former-crl", cause, remedy, former.certificate, former.ca.key_id))
         else:
             messages.report(Message("former-crl-not-renewed", cause, remedy, former.certificate, former.ca.key_id))
+
+    def add_banned(self, former: FormerKey) -> None:
+        """Record the revocations of a banned former key, whose certificates all count as revoked already."""
+        self._of_banned_keys += [der for der in self._certificates if _has_signed(former.ca, der)]
+        self.record_without_key(former, "is banned")
 
     def record_without_key(self, former: FormerKey, cause: str) -> None:
         """Record the revocations of a former key that cannot sign, so that the CA's other keys list them."""
@@ -200,6 +220,8 @@ class _Merger:
                 messages.report(Message("unshared-revocation", cause, error.remedy, params["certificate"], ca.key_id))
             return
         self._changed = self._changed or outcome.changed
+        if outcome.changed:
+            self._other_crls.append(str(outcome.extra["crl"]))
         if key == self._task.params["key"] and "next_update" in self._extra:
             self._extra["next_update"] = outcome.extra["next_update"]
 
@@ -221,12 +243,16 @@ class _Merger:
                 self._extra["former_crls"].append(f"{former.records.path}/{CRL_PEM}")
                 self._extra["former_crls"] += former_names.list_crls(former.ca, former.records)
                 self._extra["former_dates"].append(dates)
-        for row in self._rows[count:]:
-            if row["state"] != "revoked":
+        for row, der in zip(self._rows[count:], self._certificates[count:]):
+            if row["state"] == "revoked":
+                self._other_crls.append(row.get("crl") or str(self._extra["crl"]))
+            elif der not in self._of_banned_keys:
                 cause = f"Another certificate of a stolen key is not revoked: {row['problem']}"
                 place = self._task.params["certificate"]
                 messages.report(Message("stolen-key-not-fully-revoked", cause, remedies.read(row), place=place))
         rows = self._rows[:count]
+        if self._other_crls:
+            rows = [{**row, "other_crls": sorted(set(self._other_crls))} for row in rows]
         return FlowResult(self._changed, rows, relay=self._error_class, extra=self._extra)
 
     def _use(self, former: FormerKey, has_work: bool) -> None:

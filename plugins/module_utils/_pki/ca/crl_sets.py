@@ -92,6 +92,14 @@ def read_dates(crl: x509.CertificateRevocationList) -> CrlDates:
     return CrlDates(this_update=times.format_time(get_utc_time(crl, "last_update")), next_update=next_update)
 
 
+def is_edition(crl: x509.CertificateRevocationList, ca_id: str, this_update: str) -> bool:
+    """Return whether a CRL has this date, and names no other CA's key identifier than this one in hexadecimal."""
+    values = [extension.value for extension in crl.extensions]
+    named = [value.key_identifier for value in values if isinstance(value, x509.AuthorityKeyIdentifier)]
+    is_of_ca = all(identifier is None or identifier.hex() == ca_id for identifier in named)
+    return is_of_ca and read_dates(crl)["this_update"] == this_update
+
+
 def _has_next_update(crl: x509.CertificateRevocationList) -> bool:
     next_update = crl.next_update_utc if hasattr(crl, "next_update_utc") else crl.next_update
     return next_update is not None
@@ -241,7 +249,7 @@ def _is_usable(ca: x509.Certificate, banned: Collection[str], crls: Sequence[_Ve
     if trusted_cas.read_key_id(ca) in banned or get_utc_time(ca, "not_valid_after") <= times.now():
         return False
     return not any(
-        ca.serial_number in _list_serials(found.crl) for found in crls if trusted_cas.has_issued(found.ca, ca)
+        ca.serial_number in list_serials(found.crl) for found in crls if trusted_cas.has_issued(found.ca, ca)
     )
 
 
@@ -253,7 +261,7 @@ def _check_not_older(found: _Verified, predecessors: Sequence[x509.CertificateRe
                 f"the CRL from {source} is older than the one in the file. Supply the current CRL or the CA's latest "
                 "records; to accept the older CRL, remove the file"
             )
-        lost = _list_serials(old) - _list_serials(found.crl)
+        lost = list_serials(old) - list_serials(found.crl)
         if lost and found.origin["is_declared"]:
             raise StateError(
                 f"the CRL from {source} no longer revokes the serial number {min(lost):x}. Restore the CA's records; "
@@ -282,5 +290,6 @@ def _read_scope(crl: x509.CertificateRevocationList) -> list[x509.IssuingDistrib
     return [found.value for found in crl.extensions if isinstance(found.value, x509.IssuingDistributionPoint)]
 
 
-def _list_serials(crl: x509.CertificateRevocationList) -> set[int]:
+def list_serials(crl: x509.CertificateRevocationList) -> set[int]:
+    """Return the serial numbers that a CRL revokes."""
     return {entry.serial_number for entry in crl}

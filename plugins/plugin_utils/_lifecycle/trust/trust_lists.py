@@ -132,6 +132,16 @@ def _search_declared(entry: Mapping[str, object], cas: Sequence[InventoryCa]) ->
     return None
 
 
+def find_serials(crls: object, ca_id: str, this_update: str) -> set[int] | None:
+    """Return the serial numbers in a CA's CRL of this date, or None if ``crls``, which is ``keyops_crls``, lacks it."""
+    lists = TrustLists()
+    for entry in to_list(crls or []):
+        _add_crls(lists, entry, CRLS)
+    parsed = [crl_sets.parse(listed["crl"].encode())[0] for listed in lists.crls]
+    matching = [crl for crl in parsed if crl_sets.is_edition(crl, ca_id, this_update)]
+    return set().union(*map(crl_sets.list_serials, matching)) if matching else None
+
+
 def _add_crls(lists: TrustLists, entry: object, source: str) -> None:
     content = listed_roots.read_content(entry)
     labels = {block.label for block in pem.split(content)}

@@ -43,13 +43,6 @@ ENTRIES: tuple[Entry, ...] = (
         is_acceptable=False,
     ),
     Entry(
-        "stolen-key-not-fully-revoked",
-        Kind.ADVICE,
-        "Another certificate of a stolen key is not revoked, or may not be",
-        _CORRECT_CAUSE,
-        is_about_host=False,
-    ),
-    Entry(
         "former-crl-not-renewed",
         Kind.ADVICE,
         "A former key of a CA has not renewed its CRL, which is not overdue yet, or no longer needed",

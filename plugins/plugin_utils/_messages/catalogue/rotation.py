@@ -38,11 +38,6 @@ ENTRIES: tuple[Entry, ...] = (
         "A key is skipped, because its token is absent and no reason to renew it is known",
     ),
     Entry(
-        "key-skipped-in-incident",
-        Kind.ADVICE,
-        "A run for a compromise skips a key whose item is invalid, or that cannot be inspected",
-    ),
-    Entry(
         "deliveries-not-inspected",
         Kind.ADVICE,
         "The delivered keys could not be inspected, so they may be reported as missing",

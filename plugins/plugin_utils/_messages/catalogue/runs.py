@@ -179,18 +179,6 @@ ENTRIES: tuple[Entry, ...] = (
         is_about_host=False,
     ),
     Entry(
-        "ca-not-asked-to-revoke",
-        Kind.ADVICE,
-        "A CA that may have issued a certificate was not asked to revoke it, because its settings cannot be read",
-        is_about_host=False,
-    ),
-    Entry(
-        "revocation-by-tasks-not-noted",
-        Kind.ADVICE,
-        "Your tasks have revoked a certificate, but the vault does not note that yet",
-        is_about_host=False,
-    ),
-    Entry(
         "order-letters-not-withdrawn",
         Kind.ADVICE,
         "An order for a person's earlier keys is withdrawn and delivers nothing, but the agents may still have its "

@@ -34,7 +34,7 @@ def add(
 def build_finding(step: Obligation, hosts: Collection[str], inventory: Sequence[str]) -> Finding:
     """Return the finding for an open step. ``hosts`` are the inventory's."""
     remedy, command = incident_steps.advise([step], hosts, inventory)
-    digest = step.certificate.digest if step.certificate else ""
+    digest = step.certificate.digest if step.certificate else step.request
     return Finding(
         INCIDENT_UNFINISHED,
         key_id=step.key_id,

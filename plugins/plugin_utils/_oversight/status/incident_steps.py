@@ -22,13 +22,18 @@ from .recommendation import Recommendation
 _MAX_NAMED_STEPS = 3
 _BY_HAND = "If no issuer of the inventory can, have the CA revoke it, and add -e keyops_revoked_by_hand=SERIAL"
 _REVOKE_ALL = f"Revoke each certificate. {_BY_HAND}"
+_OF_STOLEN_KEYS = (Kind.REPLACE_STOLEN_KEY, Kind.LOCATE_STOLEN_KEY, Kind.CONFIRM_REPLACEMENT, Kind.REVOKE_STOLEN_KEY)
 
 #: For each kind that the vault shows, the problem and its remedy, most urgent first.
 _TEXTS = {
     Kind.REPLACE_STOLEN_KEY: (
         "{host} still uses the stolen key {key_id:.16}",
-        "Replace it. If the key is no longer there, give it an item with state: absent, and run provision. "
-        "If its file has other keys, leave the item as it is, and only run provision",
+        "Replace it. If the key is no longer there, give it an item with state: absent, and run apply. "
+        "If its file has other keys, leave the item as it is, and only run apply",
+    ),
+    Kind.LOCATE_STOLEN_KEY: (
+        "{host}, which the inventory lacks, has the stolen key {key_id:.16}",
+        "Repeat compromise with the whole inventory. If that host no longer exists, retire it",
     ),
     Kind.CONFIRM_REPLACEMENT: (
         "a service on {host} may still use the stolen key {key_id:.16}, whose replacement is not confirmed",
@@ -37,6 +42,10 @@ _TEXTS = {
     Kind.REVOKE_STOLEN_KEY: (
         "a certificate of the stolen key {key_id:.16} is not revoked: {certificate}",
         f"Revoke it. {_BY_HAND}",
+    ),
+    Kind.DENY_REQUEST: (
+        "a CA still holds request {request} for the stolen or retired key {key_id:.16}",
+        "Have the CA deny it, or revoke its certificate, and add -e keyops_revoked_by_hand=request:REFERENCE",
     ),
     Kind.REPLACE_AGENT: (
         "a key of the recovery agent {person} is stolen",
@@ -141,7 +150,7 @@ def _choose_run(step: Obligation, hosts: Collection[str]) -> _Run:
     """Return the run that finishes a step."""
     if step.is_from_list:
         return _Run("people")
-    if step.kind in (Kind.REPLACE_STOLEN_KEY, Kind.CONFIRM_REPLACEMENT, Kind.REVOKE_STOLEN_KEY):
+    if step.kind in _OF_STOLEN_KEYS or (step.kind is Kind.DENY_REQUEST and not step.host):
         return _Run("compromise", "keyops_compromised_keys", step.key_id)
     if step.kind is Kind.REPLACE_AGENT:
         return _Run("agents")
@@ -166,5 +175,7 @@ def _format_subject(run: _Run, value: str) -> str:
 
 def _fill(pattern: str, step: Obligation) -> str:
     certificate = step.certificate.summary if step.certificate else ""
-    text = pattern.format(host=step.host, key_id=step.key_id, person=step.person, certificate=certificate)
+    text = pattern.format(
+        host=step.host, key_id=step.key_id, person=step.person, certificate=certificate, request=step.request
+    )
     return escape_controls(text)

@@ -120,6 +120,7 @@ def describe_revocations(result: CallResult[RevokedValues]) -> RevokedValues:
         "results": result.values.get("results") or [],
         "crl": result.values.get("crl", ""),
         "msg": result.failure.message if result.failure else "",
+        "error_class": result.failure.error_class if result.failure else "",
     }
 
 

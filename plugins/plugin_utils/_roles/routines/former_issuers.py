@@ -2,9 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Offer the certificates that no issuer has revoked to the inventory's other CAs, one of which may have issued them.
+"""Offer certificates to the inventory's other CAs, which may have issued them, or others for a stolen key.
 
-Each CA recognizes its own certificates by their signatures, so no note decides where a revocation goes.
+Each CA recognizes its own certificates by their signatures, so no note decides where a revocation goes. Only a CA's
+records may show that it has certified a stolen key, so every CA that is not offline gets a stolen key's certificates.
 """
 
 from __future__ import annotations
@@ -14,15 +15,17 @@ from dataclasses import asdict
 from typing import Any
 
 from ....module_utils._base import remedies
-from ....module_utils._base.errors import OptionError
+from ....module_utils._base.errors import FileMissing, OptionError
 from ....module_utils._base.formats import canonical
 from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy
+from ....module_utils._pki.ca.ca_records import KEY_COMPROMISE
 from ....module_utils._protocol.issuer_types import RevocationRow
 from ..._ansible.ca_inventory import CaInventory, InventoryCa
 from ..._ansible.declared_cas import build_address, read_address
 from ..._certificates import revocation_outcomes
 from ..._certificates.revocation_offers import Offer
-from ..._certificates.revocation_outcomes import Attempt
+from ..._certificates.revocation_outcomes import Attempt, RevokedValues
 from ..errands import kinds
 from .run import Run
 
@@ -31,24 +34,52 @@ def ask(run: Run, offers: Sequence[Offer], rows: Sequence[RevocationRow]) -> lis
     """Return the issuers' ``rows`` for their ``offers``, with the answers of the other CAs."""
     by_digest = {row["digest"]: row for row in rows}
     remaining = _group_remaining(offers, by_digest)
-    if not remaining:
+    stolen = _list_stolen(offers)
+    if not (remaining or stolen):
         return list(rows)
 
     sent = []
     for fields in run.remember(lambda: _list_other_cas(run, offers)):
         ca = InventoryCa(**fields)
         label = f"revoke at {ca.certificate}"
-        for reason, texts in remaining.items():
+        is_asked_by_key = bool(stolen) and not ca.options.get("offline")
+        for reason, texts in ({**remaining, KEY_COMPROMISE: stolen} if is_asked_by_key else remaining).items():
             errand = kinds.RevokeAtDeclaredCa(host=ca.host, label=label, ca=fields, certificates=texts, reason=reason)
-            sent.append((ca, texts, run.send(errand)))
+            sent.append((ca, texts, is_asked_by_key and reason == KEY_COMPROMISE, run.send(errand)))
     if sent:
         run.wait()
 
-    for ca, texts, ticket in sent:
-        attempt = Attempt(certificates=texts, result=kinds.read_revocations(ticket.answer))
-        for answer in revocation_outcomes.merge([attempt]):
-            by_digest[answer["digest"]] = _combine(by_digest[answer["digest"]], answer, ca)
+    for ca, texts, is_asked_by_key, ticket in sent:
+        result = kinds.read_revocations(ticket.answer)
+        answers = revocation_outcomes.merge([Attempt(certificates=texts, result=result)])
+        if is_asked_by_key:
+            _report_failure(
+                run, ca, result, [answer for answer in answers if _is_accepted(by_digest[answer["digest"]])]
+            )
+        for answer in answers:
+            row = by_digest[answer["digest"]]
+            by_digest[answer["digest"]] = revocation_outcomes.add_other_crls(_combine(row, answer, ca), [row, answer])
     return list(by_digest.values())
+
+
+def _list_stolen(offers: Sequence[Offer]) -> list[str]:
+    """Return the distinct PEM certificates whose keys are compromised."""
+    stolen: list[str] = []
+    for offer in offers:
+        if offer.get("reason") == KEY_COMPROMISE:
+            stolen += offer["certificates"]
+    return list(dict.fromkeys(stolen))
+
+
+def _report_failure(run: Run, ca: InventoryCa, result: RevokedValues, answers: Sequence[RevocationRow]) -> None:
+    """Report a CA that has not searched its records. ``answers`` are for certificates that need nothing more."""
+    failed = [answer for answer in answers if answer["state"] == "failed"]
+    is_created = result.get("error_class") != FileMissing.__name__
+    if failed and is_created:
+        cause = f"{ca.describe()} may have certified a stolen key, but has failed: {failed[0]['problem']}"
+        remedy = remedies.offer("Correct that, and run compromise for the key", "correct")
+        steps = remedies.list_steps([remedies.read(failed[0]), remedy])
+        run.report(Message("ca-not-asked-to-revoke", cause, Remedy(remedy.text, tuple(steps)), ca.certificate))
 
 
 def _is_accepted(row: RevocationRow) -> bool:

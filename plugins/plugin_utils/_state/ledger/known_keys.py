@@ -35,13 +35,6 @@ def find_unknown(vault: Vault, key_ids: Collection[str]) -> set[str]:
     return unknown
 
 
-def find_recertified(vault: Vault, key_ids: Collection[str]) -> set[str]:
-    """Return the keys that a rotation has replaced with a key that has a certificate."""
-    rotations = key_notes.read_replacements(vault, key_ids)
-    certified = _find_certified(vault, {rotation.successor for rotation in rotations})
-    return {rotation.key_id for rotation in rotations if rotation.successor in certified}
-
-
 def _find_certified(vault: Vault, key_ids: Collection[str]) -> set[str]:
     return {certificate.key_id for certificate in key_notes.read_certificates(vault, key_ids)}
 

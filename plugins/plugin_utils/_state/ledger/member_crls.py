@@ -7,8 +7,9 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
+from typing import TypedDict
 
 from ....module_utils._base.formats import times
 from ....module_utils._protocol.key_services import CrlDates
@@ -18,12 +19,24 @@ from .entries import key_notes, observed_cas, observed_keys
 from .entries.observed_keys import ObservedKey, ObservedKeys
 
 
+class CrlEntry(TypedDict):
+    """A revoked certificate. The key identifier of its CA and its serial number are in hexadecimal."""
+
+    digest: str
+    ca_id: str
+    serial: str
+
+
+#: Gets a member, a CA's key identifier and a thisUpdate. Returns the serial numbers in that CRL, or None without it.
+ReadSerials = Callable[[str, str, str], Collection[int] | None]
+
+
 @dataclass(frozen=True)
 class CrlFile:
     """A member's ``crl_file`` that has a CRL of a revoking CA. ``key`` is the location of its item's key.
 
     Attributes:
-        is_older: Its CRL was signed before one of the revocations.
+        is_older: Its CRL lacks one of the revocations, or was signed before it.
         awaits_new_revocation: One of them is so new that the dates, which are in seconds, may not show that.
         lacks_known_crl: It is older, and its CA has reported a later CRL. A foreign CA reports none.
     """
@@ -52,14 +65,19 @@ def record(vault: Vault | None, host: str, crls_by_key: Mapping[str, Mapping[str
 
 
 def find_affected(
-    vault: Vault, hosts: Collection[str], ca_ids: Mapping[str, str], just_revoked: Collection[str]
+    vault: Vault,
+    hosts: Collection[str],
+    entries: Sequence[CrlEntry],
+    just_revoked: Collection[str],
+    read_serials: ReadSerials,
 ) -> list[CrlFile]:
     """Return each ``crl_file`` of a member in service that must have one of these revocations.
 
     Args:
-        ca_ids: By the digest of each revoked certificate, the key identifier of its CA.
         just_revoked: The digests of those whose revocation no member can know yet.
+        read_serials: For the CRLs of foreign CAs, which may be signed before the operator reports a revocation.
     """
+    ca_ids = {entry["digest"]: entry["ca_id"] for entry in entries}
     if not ca_ids:
         return []
     latest = observed_cas.read_all(vault, set(ca_ids.values()))
@@ -76,6 +94,11 @@ def find_affected(
         for key, observed in sorted(keys.items()):
             held = observed.crls.keys() & required_times.keys()
             older = {ca_id for ca_id in held if observed.crls[ca_id]["this_update"] < required_times[ca_id]}
+            for ca_id in held.difference(latest):
+                listed = read_serials(host, ca_id, observed.crls[ca_id]["this_update"])
+                if listed is not None:
+                    older.discard(ca_id)
+                    older.update(_find_lacking(entries, ca_id, listed))
             if held:
                 file = CrlFile(
                     host,
@@ -87,6 +110,11 @@ def find_affected(
                 files.append(file)
     out_of_service = standing.find_out_of_service(vault, {file.host for file in files})
     return [file for file in files if file.host not in out_of_service]
+
+
+def _find_lacking(entries: Sequence[CrlEntry], ca_id: str, listed: Collection[int]) -> set[str]:
+    """Return the CA's identifier if its CRL lacks one of its revocations, and otherwise nothing."""
+    return {ca_id for entry in entries if entry["ca_id"] == ca_id and int(entry["serial"], 16) not in listed}
 
 
 class CurrentCrls:

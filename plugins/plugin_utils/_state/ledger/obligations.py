@@ -8,16 +8,17 @@
   waiver that the operator names, such as ``revoked_by_hand``.
 - unfinished_incidents.py derives the obligations that the vault shows. The status lists those. An incident's playbook
   lists them too, and adds what its search and the CAs have reported.
-- An obligation fails the run of its incident, unless its kind is declared here to only warn.
+- Every obligation fails the run of its incident. Where no remedy may be possible, it does so as a problem of the
+  catalogue, which the operator can accept.
 """
 
 from __future__ import annotations
 
 import enum
-from collections.abc import Iterable
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, replace
 
-from ....module_utils._base import remedies
+from ....module_utils._base import messages, remedies
 from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import Remedy
 from .unexpired_certificates import Certificate
@@ -35,6 +36,8 @@ class Kind(enum.Enum):
     REVOKE_RETIRED_KEY = "revoke retired key"
     FINISH_RETIREMENT = "finish retirement"
     FINISH_DEPARTURE = "finish departure"
+    LOCATE_STOLEN_KEY = "locate stolen key"
+    DENY_REQUEST = "deny request"
 
     # Only the run of an incident finds these.
     IDENTIFY_STOLEN_KEY = "identify stolen key"
@@ -47,14 +50,14 @@ class Kind(enum.Enum):
     RESTORE_CA_RECORDS = "restore CA records"
     DECLARE_CRL_FILE = "declare crl_file"
     UPDATE_CRL_FILE = "update crl_file"
-    CHECK_CRL_FILE = "check crl_file"
-    CHECK_RECORD = "check record"
-    CHECK_UNSEARCHED_HOST = "check unsearched host"
 
-    @property
-    def only_warns(self) -> bool:
-        """Whether a run passes with it, because nothing shows that a stolen key is in use or accepted."""
-        return self in (Kind.CHECK_CRL_FILE, Kind.CHECK_RECORD, Kind.CHECK_UNSEARCHED_HOST)
+    # These are problems of the catalogue.
+    UPDATE_FOREIGN_CRL = "update foreign CRL"
+    SEARCH_TOKEN = "search token"  # noqa: S105 - it is no secret
+    REPLACE_CERTIFICATES = "replace certificates"
+    CHECK_UNKNOWN_HOST = "check unknown host"
+    CHECK_VAULT = "check vault"
+    COVER_OTHER_VAULT = "cover other vault"
 
     @property
     def is_for_own_plays(self) -> bool:
@@ -70,7 +73,8 @@ class Obligation:
         location: The key's location on the host, or the path of a CA's records.
         person: The name of the recovery agent, or of the owner who has left.
         certificate: The certificate to revoke.
-        cause: What is wrong, if the remedy does not begin with that. Each obligation that only warns has one.
+        request: The CA's reference of the request to deny.
+        cause: What is wrong, if the remedy does not begin with that. Each one that can be accepted has it.
         remedy: What the incident's playbook tells the operator to do. Several obligations may share it. The vault's
             obligations have none until a run gives them one: the status words its own, with a command.
         is_host_trusted: False if the retired host was compromised, so that no run may contact it.
@@ -83,6 +87,7 @@ class Obligation:
     location: str = ""
     person: str = ""
     certificate: Certificate | None = None
+    request: str = ""
     cause: str = ""
     remedy: Remedy = remedies.NONE
     is_host_trusted: bool = True
@@ -93,29 +98,57 @@ class Obligation:
         return f"{self.cause}. {self.remedy}" if self.cause else self.remedy.text
 
 
+#: Each gets the cause and the remedy.
+_PROBLEMS: Mapping[Kind, Callable[[str, Remedy], Message]] = {
+    Kind.UPDATE_FOREIGN_CRL: lambda cause, remedy: Message("crl-file-lacks-revocation", cause, remedy),
+    Kind.SEARCH_TOKEN: lambda cause, remedy: Message("key-left-on-token", cause, remedy),
+    Kind.REPLACE_CERTIFICATES: lambda cause, remedy: Message("certificates-from-stolen-ca", cause, remedy),
+    Kind.CHECK_UNKNOWN_HOST: lambda cause, remedy: Message("key-holder-not-searched", cause, remedy),
+    Kind.CHECK_VAULT: lambda cause, remedy: Message("no-key-of-host-known", cause, remedy),
+    Kind.COVER_OTHER_VAULT: lambda cause, remedy: Message("other-vault-not-covered", cause, remedy),
+}
+
+
 def list_left(obligations: Iterable[Obligation]) -> list[str]:
-    """Return the result ``left``, for which a playbook fails: each remedy once, in order."""
-    return list(dict.fromkeys(item.describe() for item in obligations if not item.kind.only_warns))
+    """Return the result ``left``, for which a playbook's last task fails: each remedy once, in order."""
+    return _describe_all(item for item in obligations if item.kind not in _PROBLEMS)
 
 
-def list_checks(obligations: Iterable[Obligation]) -> list[str]:
-    """Return the report's lines for the obligations that do not fail the run."""
-    return list(dict.fromkeys(item.describe() for item in obligations if item.kind.only_warns))
+def list_problems(obligations: Iterable[Obligation]) -> list[Message]:
+    """Return the messages of the obligations that ``left`` omits."""
+    return [_build_problem(item) for item in obligations if item.kind in _PROBLEMS]
 
 
-def list_messages(obligations: Iterable[Obligation]) -> list[Message]:
-    """Return a message for each obligation that does not fail the run."""
-    listed = []
-    for item in obligations:
-        if item.kind is Kind.CHECK_CRL_FILE:
-            listed.append(Message("crl-file-lacks-revocation", item.cause, item.remedy, item.location, item.key_id))
-        elif item.kind is Kind.CHECK_RECORD:
-            listed.append(Message("incident-record-open", item.cause, item.remedy, item.location, item.key_id))
-        elif item.kind is Kind.CHECK_UNSEARCHED_HOST:
-            listed.append(Message("key-holder-not-searched", item.cause, item.remedy, item.location, item.key_id))
-    return listed
+def list_open(obligations: Iterable[Obligation]) -> list[str]:
+    """Return the report's lines for all obligations that fail the run."""
+    return _describe_all(item for item in obligations if not _is_accepted(item))
+
+
+def list_accepted(obligations: Iterable[Obligation]) -> list[str]:
+    """Return the report's lines for the obligations that the operator has accepted."""
+    return _describe_all(filter(_is_accepted, obligations))
+
+
+def list_predicted(obligations: Iterable[Obligation]) -> list[str]:
+    """Return the lines for check mode: only those obligations that a real run would not close by itself."""
+    lasting = (*_PROBLEMS, Kind.LOCATE_STOLEN_KEY, Kind.DENY_REQUEST)
+    return list_open(item for item in obligations if item.kind in lasting)
 
 
 def allow_later_plays(obligations: Iterable[Obligation]) -> bool:
-    """Return whether the user's later plays can do all the work for which the run fails."""
-    return all(item.kind.only_warns or item.kind.is_for_own_plays for item in obligations)
+    """Return whether the user's later plays can do all the work for which a task fails."""
+    return all(item.kind in _PROBLEMS or item.kind.is_for_own_plays for item in obligations)
+
+
+def _describe_all(obligations: Iterable[Obligation]) -> list[str]:
+    return list(dict.fromkeys(item.describe() for item in obligations))
+
+
+def _is_accepted(item: Obligation) -> bool:
+    return item.kind in _PROBLEMS and messages.is_accepted(_build_problem(item))
+
+
+def _build_problem(item: Obligation) -> Message:
+    """Return an obligation's message. Its place includes the host, because the controller reports it."""
+    place = ":".join(filter(None, (item.host, item.location)))
+    return replace(_PROBLEMS[item.kind](item.cause, item.remedy), place=place, key_id=item.key_id)

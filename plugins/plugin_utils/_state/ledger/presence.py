@@ -12,7 +12,7 @@ splits a key takes its hosts from the vault, passes them to ``classify``, and ha
 - A due CRL that only they use causes a warning (certificates_in_use.py).
 - A shared decryption key in a file is kept, and only its certificate is renewed (holders.py).
 - A key on a token is neither replaced nor removed, because they would lose it too (token_removal.py).
-- A theft or a departure warns if they have one of its keys (unsearched_holders.py).
+- A theft or a departure fails if they have one of its keys (unsearched_holders.py).
 """
 
 from __future__ import annotations

@@ -34,9 +34,10 @@ from . import (
     signing_register,
     standing,
     unexpired_certificates,
+    unwanted_requests,
 )
 from .certificate_chains import Leaf
-from .entries import departures, observed_keys, person_notes
+from .entries import departures, observed_keys, person_notes, token_users
 from .key_evidence import Archives, KeyEvidence
 from .obligations import Kind, Obligation
 from .unexpired_certificates import Certificate
@@ -63,6 +64,8 @@ def find(
     states = standing.list_out_of_service(vault)
 
     steps = find_for_stolen_keys(vault, archives, banned, set(hosts) - states.keys())
+    steps += find_on_unknown_hosts(KeyEvidence(vault, banned, archives), hosts, Kind.LOCATE_STOLEN_KEY)
+    steps += _find_unwanted_requests(vault, banned, states, hosts)
     steps += find_for_agents(agents, banned)
     steps += find_for_compromised_hosts(states)
     steps += find_for_retired_hosts(vault, archives, states, banned, hosts, list_shared)
@@ -80,7 +83,18 @@ def find_for_stolen_keys(vault: Vault, archives: Archives, banned: Set[str], hos
     evidence = KeyEvidence(vault, banned & archives.keys(), archives)
     for key_id, sharers in holders.find_sharers(evidence, "", hosts).items():
         steps += [Obligation(Kind.REPLACE_STOLEN_KEY, host, key_id) for host in sharers.using]
+    steps += _find_signing_keys_on_tokens(KeyEvidence(vault, banned - archives.keys()), hosts)
     return steps + list(_find_unconfirmed_replacements(vault, banned, hosts))
+
+
+def _find_signing_keys_on_tokens(evidence: KeyEvidence, hosts: Set[str]) -> Iterator[Obligation]:
+    """Yield a step for each of these keys that a host has noted on a token, and has not removed or replaced."""
+    if not evidence.key_ids:
+        return
+    claimants = hosts & set().union(*evidence.token_claimants.values())
+    for host, journal in sorted(evidence.read_journals(sorted(claimants)).items()):
+        for key_id in sorted(set(journal.current.values()) & evidence.key_ids):
+            yield Obligation(Kind.REPLACE_STOLEN_KEY, host, key_id)
 
 
 def _find_unconfirmed_replacements(vault: Vault, banned: Set[str], hosts: Set[str]) -> Iterator[Obligation]:
@@ -91,6 +105,47 @@ def _find_unconfirmed_replacements(vault: Vault, banned: Set[str], hosts: Set[st
     for host, keys in observed_keys.read_all(vault, sorted(users)).items():
         for key_id in sorted(banned & {observed.replaced_key for observed in keys.values()}):
             yield Obligation(Kind.CONFIRM_REPLACEMENT, host, key_id)
+
+
+def find_on_unknown_hosts(evidence: KeyEvidence, hosts: Collection[str], kind: Kind) -> list[Obligation]:
+    """Return an obligation for each of these keys on a host that is in service, and that ``hosts`` lacks."""
+    if not evidence.key_ids:
+        return []
+    inventory = {*hosts, "localhost"}
+    # A host with only a copy of another host's archived key has left neither a proof nor a certificate.
+    involved = evidence.read_all_involved(inventory, skipped="").keys() - inventory
+    copies = []
+    try:
+        for key_id, holdings_by_host in holders.find_holders(evidence, involved, inventory, {}).items():
+            copies += [(host, key_id) for host in holdings_by_host]
+    except AlgorithmUnavailable:  # this controller cannot verify a proof, which must not stop an incident
+        for host in evidence.read_in_service(involved.union(evidence.certified).difference(inventory)):
+            copies += [(host, key_id) for key_id in evidence.certified.get(host, evidence.archives)]
+    return [Obligation(kind, host, key_id) for host, key_id in sorted(copies)]
+
+
+def _find_unwanted_requests(
+    vault: Vault, banned: Set[str], states: Mapping[str, standing.HostState], hosts: Collection[str]
+) -> Iterator[Obligation]:
+    """Yield a step for each request that a CA holds for a retired host, or, without a host, for a stolen key."""
+    retired = [host for host, state in states.items() if state.is_retired]
+    for request in unwanted_requests.find_of_hosts(vault, retired) if retired else ():
+        is_trusted = not states[request.host].is_compromised
+        yield Obligation(
+            Kind.DENY_REQUEST, request.host, request.key_id, request=request.reference, is_host_trusted=is_trusted
+        )
+    if banned:
+        for request in unwanted_requests.find_of_keys(vault, set(hosts).difference(retired), banned):
+            yield Obligation(Kind.DENY_REQUEST, key_id=request.key_id, request=request.reference)
+
+
+def find_certified_by_stolen_cas(vault: Vault, hosts: Collection[str]) -> list[tuple[str, str]]:
+    """Return the host and location of each key whose last observed certificate is invalid because of a CA."""
+    certificates = {}
+    for host, keys in observed_keys.read_all(vault, hosts).items():
+        certificates.update({(host, location): key.certificate for location, key in keys.items() if key.certificate})
+    invalid = certificate_standing.find_from_revoked_cas(vault, certificates.values())
+    return sorted(key for key, certificate in certificates.items() if certificate in invalid)
 
 
 def find_for_agents(agents: Mapping[str, str], banned: Set[str]) -> list[Obligation]:
@@ -160,9 +215,10 @@ def _list_valid_certificates(vault: Vault, archives: Archives, key_ids: Collecti
 
 
 def _find_interrupted_retirements(vault: Vault, retired: Mapping[str, standing.HostState]) -> Iterator[Obligation]:
-    """Yield a step for each retired host on which archived keys are expected. A retirement releases them last."""
+    """Yield a step for each retired host on which keys are expected. A retirement releases them last."""
+    on_tokens = token_users.read_journals(vault, list(retired))
     for host, expected in holdings.find_archived_keys(vault, retired).items():
-        if expected:
+        if expected or any(on_tokens[host].current.values()):
             yield Obligation(Kind.FINISH_RETIREMENT, host, is_host_trusted=not retired[host].is_compromised)
 
 

@@ -4,7 +4,7 @@
 
 """Answer which requests at CAs must not yield a valid certificate, because their keys are banned or given up.
 
-No issuer can withdraw a request, and no run learns that the operator has. So these requests fail no run.
+No issuer can withdraw a request. So it keeps its incident open until the operator reports it in ``revoked_by_hand``.
 """
 
 from __future__ import annotations
@@ -12,10 +12,15 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.remedies import offer
 from ..vault.contract import Vault
 from .entries import open_requests
 from .entries.open_requests import OpenRequest
+from .obligations import Kind, Obligation
 from .person import Delivery
+
+#: In ``revoked_by_hand``, it marks a request's reference, which may look like a serial number.
+PREFIX = "request:"
 
 
 def find_of_hosts(vault: Vault, hosts: Iterable[str]) -> list[OpenRequest]:
@@ -46,6 +51,28 @@ def find_of_delivery(vault: Vault, delivery: Delivery) -> list[OpenRequest]:
     """Return the open requests for the keys in a delivery's working directory."""
     requests = open_requests.read(vault, [delivery.station])
     return [request for request in requests if f"/{delivery.token}/" in request.certificate]
+
+
+def close_reported(vault: Vault, requests: Iterable[OpenRequest], by_hand: Collection[str]) -> list[OpenRequest]:
+    """Forget those of the requests that the operator reports as denied or revoked, and return the others."""
+    remaining = []
+    for request in requests:
+        if PREFIX + request.reference in by_hand:
+            open_requests.remove(vault, request)
+        else:
+            remaining.append(request)
+    return remaining
+
+
+def list_obligations(requests: Collection[OpenRequest]) -> list[Obligation]:
+    """Return an obligation for each request."""
+    reported = ",".join(dict.fromkeys(PREFIX + request.reference for request in requests))
+    text = escape_controls(f"Then run this again with -e keyops_revoked_by_hand={reported}.")
+    remedy = f"{' '.join(list_steps(requests))} " + offer(text, "repeat", keyops_revoked_by_hand=reported)
+    return [
+        Obligation(Kind.DENY_REQUEST, request.host, request.key_id, request=request.reference, remedy=remedy)
+        for request in requests
+    ]
 
 
 def list_steps(requests: Iterable[OpenRequest]) -> list[str]:

@@ -17,7 +17,9 @@ from ..._custody.archive import age_identities
 from ..._custody.recoverability.assessment import Recoverability
 from ..._custody.recoverability.survey import Survey
 from ..._oversight.host_survey.survey import IdentifiedKey, NotSearched
+from ..._state.ledger import obligations
 from ..._state.ledger.commands import format_option, format_owner_option
+from ..._state.ledger.obligations import Obligation
 from . import stolen_disk_keys
 from .revocations import RevocationStatus
 from .stolen_copies import FleetCopies
@@ -29,10 +31,7 @@ CHECK_BY_HAND = (
     "Look at what was not checked. If a file there holds a stolen key, find out what uses it, then replace or "
     "delete it."
 )
-DECIDE_OLD_HSM_KEYS = (
-    "Add the old keys on the shared HSM to keyops_compromised_keys, or to keyops_spared_keys if the HSM's log shows "
-    "that the host did not use them."
-)
+NOTHING = "Nothing."
 #: The headings of the sections that may have a line for every host of the inventory.
 FAILURES = "Failures"
 NOT_REACHED = "Hosts not reached"
@@ -73,6 +72,17 @@ def format_sections(sections: Iterable[Section]) -> list[str]:
         for line in lines:
             report.append(escape_controls(f"  {line}"))
     return report
+
+
+def list_closing_sections(still_open: Sequence[Obligation], advice: Sequence[str], check_mode: bool) -> list[Section]:
+    """Return the last sections of a report. "Left to do" has exactly what fails the run."""
+    if check_mode:
+        return [("Would be left to do, among other things", obligations.list_predicted(still_open))]
+    return [
+        ("Advice, which this run cannot check", advice),
+        ("Accepted in keyops_audit_accepted", obligations.list_accepted(still_open)),
+        ("Left to do", obligations.list_open(still_open) or [NOTHING]),
+    ]
 
 
 def shorten_host_lists(sections: Iterable[Section], hint: str) -> Iterator[Section]:
@@ -157,23 +167,14 @@ def list_steps_for_senders(survey: Survey, key_ids: Collection[str]) -> list[str
     return steps
 
 
-def list_steps_for_cas(ca_key_ids: Collection[str], recertified: Collection[str]) -> list[str]:
-    """Return what the operator must do about the stolen keys of CAs.
-
-    ``recertified`` has the IDs of those whose successors have a certificate.
-    """
-    steps = []
-    for key_id in sorted(ca_key_ids):
-        if key_id in recertified:
-            rotation = "Its CA has a new key and certificate, so run the playbook rotate for all hosts"
-        else:
-            rotation = "If its CA is in use, give it a certificate for a new key. Then run the playbook rotate"
-        steps.append(
-            f"The thief can issue certificates with key {key_id[:16]}, and those that it has issued count as revoked. "
-            f"{rotation}, which replaces them. If it is a root's key, rotate the hosts of its "
-            "intermediates first, and replace that root wherever it is trusted."
-        )
-    return steps
+def list_steps_for_cas(ca_key_ids: Collection[str]) -> list[str]:
+    """Return what the operator must do about the stolen keys of CAs, beyond the hosts of the inventory."""
+    return [
+        f"The thief can issue certificates with key {key_id[:16]}, and those that it has issued count as revoked. "
+        "Replace any that the inventory does not declare. If it is a root's key, replace that root wherever it is "
+        "trusted."
+        for key_id in sorted(ca_key_ids)
+    ]
 
 
 def list_steps_for_trust(status: RevocationStatus) -> list[str]:

@@ -46,6 +46,16 @@ def list_for_key_ids(unknown: Collection[str], undecided: Sequence[str]) -> Iter
         yield from (Obligation(Kind.IDENTIFY_STOLEN_KEY, key_id=key_id, remedy=remedy) for key_id in undecided)
 
 
+def list_for_old_hsm_keys(key_ids: Collection[str]) -> list[Obligation]:
+    """Return an obligation for each old key on a shared HSM that a compromised host could use."""
+    text = (
+        "Add the old keys on the shared HSM to keyops_compromised_keys, or to keyops_spared_keys if the HSM's log "
+        "shows that the host did not use them."
+    )
+    remedy = offer(text, "repeat", keyops_spared_keys=",".join(key_ids))
+    return [Obligation(Kind.IDENTIFY_STOLEN_KEY, key_id=key_id, remedy=remedy) for key_id in key_ids]
+
+
 def list_for_hosts(
     fleet: FleetCopies,
     left_out: Collection[str],

@@ -17,6 +17,7 @@ from ..._oversight.host_survey.survey import HostSurvey
 from ..._state.ledger import standing
 from ..._state.ledger.entries import key_notes
 from ..._state.ledger.entries.key_notes import KnownCertificate
+from ..._state.ledger.obligations import Kind, Obligation
 from ..._state.vault.contract import Vault
 from ..._state.vault.suggestion import suggest
 
@@ -36,6 +37,17 @@ def describe_if_no_keys_known(vault: Vault, host: str, key_ids: Collection[str])
         f"The vault ({vault.address}) knows no key of {escape_controls(host)}, so none is banned or revoked. If the "
         "host had keys, correct keyops_vault, and run this again."
     ]
+
+
+def list_if_no_keys_known(
+    vault: Vault, host: str, key_ids: Collection[str], declared: Collection[object] | None
+) -> list[Obligation]:
+    """Return an obligation if the vault knows no key of a host that declares some, and that is not searched."""
+    if key_ids or not declared:
+        return []
+    cause = f"{escape_controls(host)} declares keys, but the vault ({vault.address}) knows none of them"
+    remedy = offer("Correct keyops_vault. If the host has never had these keys, remove its items.", "correct")
+    return [Obligation(Kind.CHECK_VAULT, host, cause=cause, remedy=remedy)]
 
 
 def list_in_service(vault: Vault, hosts: Iterable[str]) -> list[str]:

@@ -4,62 +4,46 @@
 
 """Account for the files in which the vault expects a stolen key, even if they have no item.
 
-A file that cannot be read keeps the incident open only if it has not changed since the key was archived. Otherwise it
-may hold a replacement, which no run can verify without its passphrase. A team's play records its replacements, so its
-file keeps the incident open for as long as the vault shows a stolen key there. So does its deleted file, if the item
-has services: they keep the key in memory until the play gives them a new one.
+Such a file keeps the incident open while it cannot be read. A team's play records its replacements, so its file does
+so for as long as the vault shows a stolen key there. So does its deleted file, if the item has services: they keep the
+key in memory until the play gives them a new one.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.remedies import Remedy, offer
 from ..._oversight.host_survey.survey import AbsentKey, HostSurvey, UnreadableKey
 from ..._state.ledger import undeclared_keys
-from ..._state.ledger.key_evidence import KeyEvidence
+from ..._state.ledger.key_evidence import Archives, KeyEvidence
 from ..._state.ledger.key_managers import KeyManagers
 from ..._state.ledger.obligations import Kind, Obligation
+from ..._state.vault.contract import Vault
 from .compromise_steps import offer_play
 from .stolen_copies import FleetCopies, HostCopies, list_certificate_files
 
 
-@dataclass(frozen=True)
-class RecordedFile:
-    """A file that should have a stolen key, and when that key was last archived."""
-
-    path: str
-    archived: str
-
-
-@dataclass
-class Steps:
-    """What the operator must do: the obligations, and the advice that no run can verify."""
-
-    obligations: list[Obligation] = field(default_factory=list)
-    manual: list[str] = field(default_factory=list)
-
-
-def find_files(evidence: KeyEvidence, hosts: Collection[str]) -> dict[str, list[RecordedFile]]:
+def find_files(vault: Vault, archives: Archives, key_ids: Set[str], hosts: Collection[str]) -> dict[str, list[str]]:
     """Return, by host, the files that should have one of these archived keys, without successors and old keys."""
-    files: dict[str, list[RecordedFile]] = {}
+    evidence = KeyEvidence(vault, key_ids & archives.keys(), archives)
+    files: dict[str, list[str]] = {}
     for name, host in evidence.read_involved(set(hosts)).items():
         stolen = {location: key_id for location, key_id in host.expected.items() if key_id in evidence.key_ids}
         files[name] = []
         for key in undeclared_keys.select((), stolen, {}):
             if key.file:
-                files[name].append(RecordedFile(key.file, _find_last_archiving(evidence, key.archived_ids)))
+                files[name].append(key.file)
     return files
 
 
 def list_files_to_search(
-    files: Mapping[str, Collection[RecordedFile]], managers: Mapping[str, KeyManagers]
+    files: Mapping[str, Collection[str]], managers: Mapping[str, KeyManagers]
 ) -> dict[str, list[str]]:
     """Return, by host, the files that the search must read even if they are outside its directories."""
-    paths = {host: [file.path for file in recorded] for host, recorded in files.items()}
+    paths = {host: list(recorded) for host, recorded in files.items()}
     for host, of_host in managers.items():
         described = list_files_of_plays(of_host)
         for manager in of_host.list_plays():
@@ -94,7 +78,7 @@ def list_near_keys_of_plays(managers: KeyManagers) -> list[dict[str, str]]:
 
 def list_for_plays(
     evidence: KeyEvidence,
-    files: Mapping[str, Collection[RecordedFile]],
+    files: Mapping[str, Collection[str]],
     searches: Mapping[str, HostSurvey],
     fleet: FleetCopies,
     managers: Mapping[str, KeyManagers],
@@ -116,14 +100,14 @@ def list_for_plays(
 
 def list_for_services_of_plays(
     evidence: KeyEvidence,
-    files: Mapping[str, Collection[RecordedFile]],
+    files: Mapping[str, Collection[str]],
     searches: Mapping[str, HostSurvey],
     managers: Mapping[str, KeyManagers],
     inventory: Sequence[str],
 ) -> Iterator[Obligation]:
     """Yield an obligation for each deleted file of a team's play whose services may still have a stolen key."""
     deleted = {host: _list_deleted_with_services(search, managers[host]) for host, search in searches.items()}
-    gone = "If that play no longer declares the key, add it to keyops_keys with state: absent, and run provision."
+    gone = "If that play no longer declares the key, add it to keyops_keys with state: absent, and run apply."
     for host, path in _select_stolen(evidence, files, deleted):
         cause = f"The stolen key in {path} on {host} is gone, but its services may still use it"
         remedy = managers[host].find(path).offer_play(inventory) + f" and then run this again. {gone}"
@@ -131,13 +115,13 @@ def list_for_services_of_plays(
 
 
 def _select_stolen(
-    evidence: KeyEvidence, files: Mapping[str, Collection[RecordedFile]], candidates: Mapping[str, Collection[str]]
+    evidence: KeyEvidence, files: Mapping[str, Collection[str]], candidates: Mapping[str, Collection[str]]
 ) -> Iterator[tuple[str, str]]:
     """Yield the host and path of each candidate file in which the vault shows a stolen key."""
     observed = evidence.read_observed([host for host, paths in candidates.items() if paths])
     for host, paths in candidates.items():
         stolen = {path for path, key_id in observed.get(host, {}).items() if key_id in evidence.key_ids}
-        stolen.update(file.path for file in files.get(host, ()))
+        stolen.update(files.get(host, ()))
         for path in sorted(stolen.intersection(paths)):
             yield host, path
 
@@ -154,36 +138,21 @@ def _list_deleted_with_services(search: HostSurvey, managers: KeyManagers) -> li
     return deleted
 
 
-def _find_last_archiving(evidence: KeyEvidence, key_ids: Collection[str]) -> str:
-    """Return the time of these keys' latest archive record, or an empty string if all are damaged."""
-    times: list[str] = []
-    for key_id in key_ids:
-        times += [revision.created for revision in evidence.archives[key_id]]
-    return max(times, default="")
-
-
-def list_steps(
-    files: Mapping[str, Collection[RecordedFile]],
+def list_unreadable(
+    files: Mapping[str, Collection[str]],
     searches: Mapping[str, HostSurvey],
     fleet: FleetCopies,
     managers: Mapping[str, KeyManagers],
-) -> Steps:
-    """Return a step for each of these files that has no item, and that its host cannot read."""
-    steps = Steps()
+) -> Iterator[Obligation]:
+    """Yield an obligation for each of these files that has no item, and that its host cannot read."""
     for host, copies in fleet.items():
         if copies.has_unreadable_lists:  # such a list may have the item, and the host has a step of its own
             continue
-        by_real_path = {searches[host].real_paths.get(file.path): file for file in files.get(host, ())}
+        by_real_path = {searches[host].real_paths.get(path): path for path in files.get(host, ())}
         for key in _list_unreadable_without_item(copies):
-            file = by_real_path.get(key.path)
-            if file is None or managers[host].find(file.path).is_play:
-                continue
-            if key.modified and key.modified > file.archived:
-                steps.manual.append(_explain_changed(host, file))
-            else:
-                remedy = _explain_unchanged(host, file)
-                steps.obligations.append(Obligation(Kind.DECLARE_KEY_FILE, host, location=file.path, remedy=remedy))
-    return steps
+            path = by_real_path.get(key.path)
+            if path is not None and not managers[host].find(path).is_play:
+                yield Obligation(Kind.DECLARE_KEY_FILE, host, location=path, remedy=_explain_unreadable(host, path))
 
 
 def _list_unreadable_without_item(copies: HostCopies) -> Iterator[UnreadableKey]:
@@ -194,14 +163,7 @@ def _list_unreadable_without_item(copies: HostCopies) -> Iterator[UnreadableKey]
             yield key
 
 
-def _explain_unchanged(host: str, file: RecordedFile) -> Remedy:
-    problem = escape_controls(f"{host} had a stolen key in {file.path}, and cannot read that file")
-    add = offer("Add it to keyops_keys with its usage and passphrase", "add_item", host=host, key=file.path)
-    return f"{problem}. " + add + ". Then run this again."
-
-
-def _explain_changed(host: str, file: RecordedFile) -> str:
-    return escape_controls(
-        f"{host} had a stolen key in {file.path}. That file has changed since, but cannot be read. Unless you have "
-        "replaced the key, add its passphrase to passphrases in keyops_audit_search, and run this again."
-    )
+def _explain_unreadable(host: str, path: str) -> Remedy:
+    problem = escape_controls(f"{host} had a stolen key in {path}, and cannot read that file")
+    add = offer("Add it to keyops_keys with its usage and passphrase", "add_item", host=host, key=path)
+    return f"{problem}. " + add + ", or move it off the host. Then run this again."

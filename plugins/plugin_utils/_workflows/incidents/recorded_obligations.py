@@ -4,8 +4,8 @@
 
 """Give a playbook the obligations that the status lists for its incident (_state/ledger/unfinished_incidents.py).
 
-Each of the vault's obligations stays on the run's list, unless the run has a more exact one for the same subject. Where
-the run's own evidence contradicts the vault, the obligation only warns, because the status will go on listing it.
+Each of the vault's obligations stays on the run's list, unless the run has a more exact one for the same subject. That
+holds even where the run's search contradicts the vault, because the status will go on listing it.
 """
 
 from __future__ import annotations
@@ -23,29 +23,30 @@ def list_for_theft(
     recorded: Iterable[Obligation],
     found: Sequence[Obligation],
     keys_in_use: Collection[str],
-    is_accounted_for: Callable[[str], bool],
+    is_searched: Callable[[str], bool],
 ) -> Iterator[Obligation]:
     """Yield the vault's obligations that a compromise has not found itself, with their remedies.
 
     Args:
         found: The run's own obligations.
         keys_in_use: The stolen keys that ``found`` requires to be replaced. Their certificates are revoked after that.
-        is_accounted_for: Returns whether a host was searched, or belongs to another vault.
+        is_searched: Returns whether a host was searched.
     """
     copies = {(obligation.host, obligation.key_id) for obligation in found if _concerns_keys(obligation)}
     for obligation in _drop_found_certificates(recorded, found):
         if obligation.certificate:
             if obligation.key_id not in keys_in_use:
-                yield _explain(obligation, obligation.kind, Remedy("Have its CA revoke it, and run this again"))
+                yield _explain(obligation, Remedy("Have its CA revoke it, and run this again"))
         elif copies.isdisjoint({(obligation.host, obligation.key_id), (obligation.host, "")}):
-            yield _explain_copy(obligation, is_accounted_for(obligation.host))
+            yield _explain_copy(obligation, is_searched(obligation.host))
 
 
 def list_for_retirement(recorded: Iterable[Obligation], found: Sequence[Obligation]) -> Iterator[Obligation]:
     """Yield the vault's obligations that a finished retirement has not found itself. ``found`` are its own."""
     for obligation in _drop_found_certificates(recorded, found):
-        check = Remedy("Check whether another host or a person still needs it")
-        yield _explain(obligation, Kind.CHECK_RECORD, check, "This run has left the key alone")
+        if obligation.certificate:
+            text = "Once nobody needs it, have its CA revoke it, and give its serial number as keyops_revoked_by_hand"
+            yield _explain(obligation, offer(text, "investigate"), "This run has left the key alone")
 
 
 def _concerns_keys(obligation: Obligation) -> bool:
@@ -58,7 +59,7 @@ def _concerns_keys(obligation: Obligation) -> bool:
         Kind.REPLACE_STOLEN_KEY,
         Kind.FINISH_REPLACEMENT,
         Kind.REMOVE_COPY,
-        Kind.CHECK_RECORD,
+        Kind.SEARCH_TOKEN,
     )
 
 
@@ -67,19 +68,20 @@ def _drop_found_certificates(recorded: Iterable[Obligation], found: Sequence[Obl
     return [item for item in recorded if item.certificate is None or item.certificate.digest not in digests]
 
 
-def _explain_copy(obligation: Obligation, is_accounted_for: bool) -> Obligation:
+def _explain_copy(obligation: Obligation, is_searched: bool) -> Obligation:
     """Return the obligation for a host on which the vault expects a stolen key that the run has not found."""
-    if is_accounted_for:
-        remedy = Remedy(
-            "If the key is gone, give it an item with state: absent, and run provision. If its file has other keys, "
-            "leave the item as it is, and only run provision"
+    if is_searched:
+        text = (
+            "If the key is gone, give it an item with state: absent. If its file has other keys, give the file an "
+            "ordinary item. Then run apply, and run this again"
         )
-        return _explain(obligation, Kind.CHECK_RECORD, remedy, "This run has not found it there")
+        remedy = offer(text, "release_key", host=obligation.host, key_id=obligation.key_id)
+        return _explain(obligation, remedy, "This run has not found it there")
     include = offer(escape_controls(f"Add {obligation.host} to keyops_hosts, and run this again"), "correct")
-    return _explain(obligation, obligation.kind, include, "That host was not searched")
+    return _explain(obligation, include, "That host was not searched")
 
 
-def _explain(obligation: Obligation, kind: Kind, remedy: Remedy, finding: str = "") -> Obligation:
+def _explain(obligation: Obligation, remedy: Remedy, finding: str = "") -> Obligation:
     """Return one of the vault's obligations with a cause and a remedy. ``finding`` is what this run adds to it."""
     cause = f"The vault shows that {incident_steps.describe(obligation)}"
-    return replace(obligation, kind=kind, cause=f"{cause}. {finding}" if finding else cause, remedy=remedy + ".")
+    return replace(obligation, cause=f"{cause}. {finding}" if finding else cause, remedy=remedy + ".")

@@ -34,8 +34,9 @@ from ..._oversight.host_survey.survey import (
 )
 from ..._state.ledger import holdings, slot_notes, standing
 from ..._state.ledger.key_managers import KeyManagers, Manager
+from ..._state.ledger.obligations import Kind, Obligation
 from ..._state.vault.contract import Vault
-from . import host_keys
+from . import host_keys, unsearched_holders
 
 
 @dataclass(frozen=True)
@@ -313,32 +314,40 @@ def list_unrecoverable(survey: Survey, key_ids: Collection[str]) -> list[NotArch
     return refusals
 
 
-def describe_banned_keys(vault: Vault, found: HostSurvey, staying: Collection[str]) -> list[str]:
-    """Return a line for each banned key that the retirement leaves in place."""
+def list_banned_keys(vault: Vault, found: HostSurvey, staying: Collection[str]) -> list[Obligation]:
+    """Return an obligation for each banned key that the retirement leaves in place."""
     key_ids = {key.path: key.key_id for key in found.keys if key.key_id and key.path in staying}
     banned = standing.find_banned(vault, key_ids.values())
-    paths = [path for path, key_id in key_ids.items() if key_id in banned]
-    return [f"{path}: this key is banned, but it stays; delete it once no data needs it" for path in paths]
+    obligations = []
+    for path, key_id in key_ids.items():
+        if key_id in banned:
+            cause = escape_controls(f"{path}: this key is banned, but it stays")
+            text = "Decrypt any data that needs it, delete it, and run this again."
+            remedy = offer(text, "decrypt_data", host=found.name, path=path)
+            obligations.append(Obligation(Kind.REMOVE_COPY, found.name, key_id, path, cause=cause, remedy=remedy))
+    return obligations
 
 
-def describe_unsearched_tokens(
-    vault: Vault, found: HostSurvey, host: str, declared: Sequence[Declaration]
-) -> list[str]:
-    """Return a line for each key that stays on a token because the search skips items with ``state: absent``."""
-    absent = [item for item in declared if item.has_key and item.is_absent]
-    if not absent:
-        return []
-    recorded = holdings.find_token_keys(vault, host)
+def find_left_on_tokens(vault: Vault, found: HostSurvey, staying: Collection[str]) -> dict[str, str]:
+    """Return, by location, the IDs of the host's keys on tokens that stay, because no present item has their PIN."""
     found_ids = {key.key_id for key in found.keys if not key.is_in_file}
-    lines = []
-    for item in absent:
-        if not found_ids.issuperset(recorded.list_key_ids(item.location.identity)):
-            lines.append(
-                f"{escape_controls(item.key)}: this key stays on the token, because its item has state: absent, which "
-                "provision has not applied. If the host is not retired yet, run provision first. Otherwise delete the "
-                "key with the token's own tools, once no other host uses it"
-            )
-    return lines
+    staying_ids = {key.key_id for key in found.keys if not key.is_in_file and key.path in staying}
+    left = {}
+    for location, key_id in holdings.find_token_keys(vault, found.name).current.items():
+        is_unseen = key_id not in found_ids and not unsearched_holders.has_searched_token(found, location)
+        if key_id and (is_unseen or key_id in staying_ids):
+            left[location] = key_id
+    return left
+
+
+def explain_left_on_token(host: str, location: str, key_id: str) -> Obligation:
+    """Return the obligation for one of the keys of ``find_left_on_tokens``."""
+    cause = escape_controls(
+        f"{location}: this key stays on the token, because its item is missing or has state: absent"
+    )
+    text = "Give it an item in keyops_keys with the PIN and without state: absent, and run this again."
+    remedy = offer(text, "declare_token_key", host=host, key=location)
+    return Obligation(Kind.SEARCH_TOKEN, host, key_id, location, cause=cause, remedy=remedy)
 
 
 def list_unfound(found: HostSurvey, managers: KeyManagers) -> list[str]:

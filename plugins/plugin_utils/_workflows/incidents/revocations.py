@@ -16,10 +16,11 @@ from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.keys import pem
 from ..._custody.recoverability.survey import Survey
-from ..._state.ledger import certificate_standing, unexpired_certificates
+from ..._state.ledger import certificate_standing, unexpired_certificates, unwanted_requests
 from ..._state.ledger.certificate_chains import Leaf
 from ..._state.ledger.entries import key_notes, reported_revocations
 from ..._state.ledger.entries.key_notes import KnownCertificate
+from ..._state.ledger.member_crls import CrlEntry
 from ..._state.ledger.obligations import Kind, Obligation
 from ..._state.ledger.unexpired_certificates import Certificate
 from ..._state.vault.contract import Vault
@@ -80,7 +81,7 @@ class RevocationStatus:
         waiting: A line for each certificate that is not revoked until its key is replaced.
         self_signed: A line for each certificate that no CA can revoke.
         ca_key_ids: The IDs of the keys that have a CA certificate, whatever its status.
-        ca_ids: By the digest of each certificate in ``done``, the key identifier of its CA.
+        entries: What a CRL must list for each certificate in ``done``.
     """
 
     newly_revoked: dict[str, str] = field(default_factory=dict)
@@ -94,19 +95,13 @@ class RevocationStatus:
     waiting: list[str] = field(default_factory=list)
     self_signed: list[str] = field(default_factory=list)
     ca_key_ids: set[str] = field(default_factory=set)
-    ca_ids: dict[str, str] = field(default_factory=dict)
+    entries: list[CrlEntry] = field(default_factory=list)
 
-    def list_sections(self, check_mode: bool, *, updates_members: bool = True) -> list[tuple[str, list[str]]]:
-        """Return the report's sections about revocations, each as a heading and its lines.
-
-        ``updates_members`` is whether the playbook itself writes the new CRLs to each ``crl_file``.
-        """
-        crl_heading = "CRLs to publish, each on its CA's machine"
-        if not updates_members:
-            crl_heading += " (if other hosts have a crl_file, run rotate to update it)"
+    def list_sections(self, check_mode: bool) -> list[tuple[str, list[str]]]:
+        """Return the report's sections about revocations, each as a heading and its lines."""
         return [
             ("Would be revoked" if check_mode else "Revoked", self.done),
-            (crl_heading, sorted(self.crls)),
+            ("CRLs to publish, each on its CA's machine", sorted(self.crls)),
             ("To be revoked by hand", [item.describe() for item in self.by_hand]),
             ("Recorded by the CA, but on no CRL yet", [item.describe() for item in self.unpublished]),
             ("Not revoked before its key is replaced", self.waiting),
@@ -167,7 +162,7 @@ def group_by_status(
     Raises:
         OptionError: None of the certificates has one of the operator's serial numbers.
     """
-    serials = {_normalize_serial(serial) for serial in manual_serials}
+    serials = {_normalize_serial(text) for text in manual_serials if not text.startswith(unwanted_requests.PREFIX)}
     _require_known_serials(serials, certificates)  # 1
 
     digests = (certificate.digest for certificate in certificates)
@@ -186,7 +181,10 @@ def group_by_status(
         )
         _add_certificate(status, certificate, evidence)
         if certificate.digest in status.finished and not certificate.description["self_signed"]:
-            status.ca_ids[certificate.digest] = Leaf(certificate.der).ca_id
+            ca_id = Leaf(certificate.der).ca_id
+            status.entries.append(
+                CrlEntry(digest=certificate.digest, ca_id=ca_id, serial=certificate.description["serial"])
+            )
     return status
 
 
@@ -209,6 +207,7 @@ def _add_certificate(status: RevocationStatus, certificate: Certificate, evidenc
         status.ca_key_ids.add(certificate.key_id)
     if outcome.get("crl"):
         status.crls.add(escape_controls(str(outcome["crl"])))
+    status.crls.update(escape_controls(str(path)) for path in outcome.get("other_crls", ()))
 
     is_revoked_by_issuer = outcome.get("state") == "revoked"
     if is_revoked_by_issuer or evidence.is_revoked_by_hand:
@@ -282,7 +281,7 @@ def record(vault: Vault, certificates: Iterable[Certificate], status: Revocation
 
 def drop_other_serials(serials: Iterable[str], others: Iterable[str], certificates: Iterable[Certificate]) -> list[str]:
     """Return the serial numbers without those in ``others`` that belong to none of these certificates."""
-    dropped = {_normalize_serial(serial) for serial in others}
+    dropped = {_normalize_serial(text) for text in others if not text.startswith(unwanted_requests.PREFIX)}
     dropped -= {_normalize_serial(certificate.description["serial"]) for certificate in certificates}
     return [serial for serial in serials if _normalize_serial(serial) not in dropped]
 

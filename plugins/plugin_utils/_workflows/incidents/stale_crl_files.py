@@ -6,6 +6,7 @@
 
 A member accepts a revoked certificate until its file has the new CRL, and its service has loaded that file. The
 evidence is the CRL's date, which the member records in the vault, and that it has finished the play that updates it.
+A foreign CA's CRL must list the serial number.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from ....module_utils._base.remedies import Remedy, offer
 from ..._ansible.managed_host import ListLocations
 from ..._state.ledger import key_managers
 from ..._state.ledger.key_managers import Manager
-from ..._state.ledger.member_crls import CrlFile
+from ..._state.ledger.member_crls import CrlFile, ReadSerials
 from ..._state.ledger.obligations import Kind, Obligation
 from ..._state.vault.contract import Vault
 
@@ -32,13 +33,35 @@ class Members:
     Attributes:
         has_roots: Returns whether a host has ``keyops_trusted_roots``, without which no ``crl_file`` is updated.
         is_unfinished: Returns whether a host has begun to update its files, and has not reached the end of that.
+        read_serials: Reads a CRL in a host's ``keyops_crls``.
     """
 
     has_roots: Callable[[str], bool] = lambda _host: True
     is_unfinished: Callable[[str], bool] = lambda _host: False
+    read_serials: ReadSerials = lambda _host, _ca_id, _this_update: None
 
 
-def find_outdated(vault: Vault, files: Sequence[CrlFile], list_locations: ListLocations) -> dict[CrlFile, Manager]:
+def list_obligations(
+    vault: Vault,
+    files: Sequence[CrlFile],
+    members: Members,
+    list_locations: ListLocations,
+    inventory: Sequence[str],
+    is_distributed: bool,
+) -> list[Obligation]:
+    """Return what must still be done so that the members reject the revoked certificates.
+
+    Until the playbook has distributed the CRLs, that is only what it cannot do itself.
+    """
+    blocked = _list_blocked(_find_outdated(vault, files, list_locations), members, inventory)
+    if not is_distributed:
+        return blocked
+    listed = {(obligation.host, obligation.location) for obligation in blocked}
+    others = [file for file in files if (file.host, file.key) not in listed]
+    return [*blocked, *_list_unconfirmed(others, members)]
+
+
+def _find_outdated(vault: Vault, files: Sequence[CrlFile], list_locations: ListLocations) -> dict[CrlFile, Manager]:
     """Return the files that lack a revocation, each with the manager of its key.
 
     If a host's items are unknown, they may have the key, so it counts as theirs.
@@ -52,8 +75,8 @@ def find_outdated(vault: Vault, files: Sequence[CrlFile], list_locations: ListLo
     return {file: managers[file.host].find(file.key) for file in outdated}
 
 
-def list_blocked(outdated: Mapping[CrlFile, Manager], members: Members, inventory: Sequence[str]) -> list[Obligation]:
-    """Return an obligation for each file that lacks a revocation, and that the playbook compromise cannot update."""
+def _list_blocked(outdated: Mapping[CrlFile, Manager], members: Members, inventory: Sequence[str]) -> list[Obligation]:
+    """Return an obligation for each file that lacks a revocation, and that the playbook cannot update."""
     obligations = []
     for file, manager in outdated.items():
         obstacle = _explain_obstacle(file, manager, members.has_roots, inventory)
@@ -62,33 +85,17 @@ def list_blocked(outdated: Mapping[CrlFile, Manager], members: Members, inventor
     return obligations
 
 
-def list_for_retirement(outdated: Mapping[CrlFile, Manager], inventory: Sequence[str]) -> list[Obligation]:
-    """Return the open obligations for these files, which the playbook retire_host does not update."""
-    statement = "may still accept a revoked certificate"
-    obligations = []
-    for file, manager in outdated.items():
-        if manager.is_play:
-            obligations += _build(
-                Kind.CHECK_CRL_FILE, [file], statement, manager.offer_play(inventory) + " to update it"
-            )
-
-    others = [file for file, manager in outdated.items() if not manager.is_play]
-    text = "Once the inventory has no retired host, run the playbook rotate to update it"
-    rotate = offer(text, "run", playbook="rotate")
-    return obligations + _build(Kind.CHECK_CRL_FILE, others, statement, rotate)
-
-
 def _explain_obstacle(
     file: CrlFile, manager: Manager, has_roots: Callable[[str], bool], inventory: Sequence[str]
 ) -> Remedy | None:
-    """Return why the playbook compromise cannot update a file, with the remedy, or None if it can."""
+    """Return why the playbook cannot update a file, with the remedy, or None if it can."""
     problem = escape_controls(f"The crl_file of {file.host}:{file.key} still accepts a revoked certificate")
     if manager.is_play:
         remedy = manager.offer_play(inventory) + " and then run this again."
         return f"{problem}, and only your own play can update it. " + remedy
     if manager.is_unknown:
         remedy = offer("Add it to keyops_keys, and run this again", "add_item")
-        removal = "If its service is gone, provision an item for the key with state: absent"
+        removal = "If its service is gone, give the key an item with state: absent, and run apply"
         return f"{problem}, because that key is not in keyops_keys. " + remedy + f". {removal}."
     if not has_roots(file.host):
         remedy = offer("Set it in the inventory, and run this again", "correct")
@@ -96,10 +103,9 @@ def _explain_obstacle(
     return None
 
 
-def list_unconfirmed(files: Sequence[CrlFile], members: Members, is_theft: bool) -> Iterator[Obligation]:
-    """Yield an obligation for each file that the playbook compromise should have updated, unless evidence shows it."""
-    kind = Kind.UPDATE_CRL_FILE if is_theft else Kind.CHECK_CRL_FILE
-
+def _list_unconfirmed(files: Sequence[CrlFile], members: Members) -> Iterator[Obligation]:
+    """Yield an obligation for each file that the playbook should have updated, unless evidence shows it."""
+    kind = Kind.UPDATE_CRL_FILE
     unfinished = set(filter(members.is_unfinished, {file.host for file in files}))
     interrupted = [file for file in files if file.host in unfinished]
     repeat = offer("Fix the failure, or the task that has ended the play, and run this again", "repeat")
@@ -109,13 +115,13 @@ def list_unconfirmed(files: Sequence[CrlFile], members: Members, is_theft: bool)
     older = [file for file in files if file.is_older and file.host not in unfinished]
     skipped = [file for file in older if file.lacks_known_crl]
     include = offer("Include its host, correct what the warnings above name, and run this again", "repeat")
-    provision = offer("If its item no longer has a crl_file, run provision first", "run", playbook="provision")
+    provision = offer("If its item no longer has a crl_file, run apply first", "run", playbook="provision")
     yield from _build(kind, skipped, "still accepts a revoked certificate", include + ". " + provision)
 
-    # A foreign CA may have signed its CRL before the operator reported the revocation.
     foreign = [file for file in older if not file.lacks_known_crl]
-    check = Remedy("Check that the CRL in keyops_crls lists the certificate")
-    yield from _build(Kind.CHECK_CRL_FILE, foreign, "has a CRL from before the revocation was recorded", check)
+    update = offer("Put the CA's new CRL into keyops_crls, and run this again with that host included", "correct")
+    for file in foreign:
+        yield from _build(Kind.UPDATE_FOREIGN_CRL, [file], "has a CRL that lacks a revoked certificate", update)
 
 
 def _build(kind: Kind, files: Sequence[CrlFile], statement: str, remedy: Remedy) -> list[Obligation]:

@@ -9,7 +9,6 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Collection, Iterator
-from pathlib import Path
 
 from cryptography.hazmat.primitives import hashes
 
@@ -59,8 +58,6 @@ def check_status_shows_unfinished_incidents(step: Transition) -> Iterator[str]:
         if isinstance(retired, str):
             retired = retired.split(",")
         named = {*variables.get("keyops_compromised_keys", ()), host, *retired}
-        named -= _list_awaiting_provision(step, status["next"])
-        named -= _list_named_on_unsearched_tokens(step)
         require(subjects.isdisjoint(named - {""}), "4: never finished", f"the status still asks for {status['next']}")
         yield "4: a finished incident leaves the status"
     elif step.run.playbook == "compromise":
@@ -72,42 +69,6 @@ def check_status_shows_unfinished_incidents(step: Transition) -> Iterator[str]:
             if step.after.vault.has(f"freezes/ban/{key.key_id}") and _has_valid_certificate(step, key):
                 require(key.key_id in subjects, "4: unfinished", f"the status hides a valid certificate of {key.name}")
                 yield "4: the status shows a stolen key's valid certificate"
-
-
-def _list_awaiting_provision(step: Transition, rows: list[dict]) -> set[str]:
-    """Return the deleted keys for which only provision is left: absent items, identity files and named losses.
-
-    A file that the operator has moved aside, as a remedy asks, is as good as deleted: no run can find it.
-    """
-    present = {copy.key.key_id for copy in step.after.copies if Path(copy.path).parent != copy.host.disk / "aside"}
-    waiting = set()
-    for key_id in step.after.vault.records.keys() - present:
-        record = step.after.vault.records[key_id][-1]
-        host = step.world.find_host(record["host"])
-        items = host.items.values() if host else ()
-        is_absent = any(item["key"] == record["place"] and item.get("state") == "absent" for item in items)
-        texts = [row["text"] for row in rows if key_id in (row["command"] or "")]
-        if is_absent and all("state: absent, and run provision" in text for text in texts):
-            waiting.add(key_id)
-        if f"stolen key {key_id[:16]}. This run has not found it there" in step.outcome.screen:
-            waiting.add(key_id)
-        identity_file = host.items.get("sops", {}).get("key") if host else None
-        is_identity = record["place"].partition("#")[0] == identity_file
-        if is_identity and all("only run provision" in text for text in texts):
-            waiting.add(key_id)
-    return waiting
-
-
-def _list_named_on_unsearched_tokens(step: Transition) -> set[str]:
-    """Return the stolen keys that the run leaves to provision with a warning, because their items are absent."""
-    waiting = set()
-    for key_id in step.run.variables.get("keyops_compromised_keys", ()):
-        for host in step.world.hosts:
-            absent = [item["key"] for item in host.items.values() if item.get("state") == "absent"]
-            warning = f"{host.name} was last seen with the stolen key {key_id[:16]} at pkcs11:"
-            if warning in step.outcome.screen and any(key.startswith("pkcs11:") for key in absent):
-                waiting.add(key_id)
-    return waiting
 
 
 def _is_retired(step: Transition, host: str) -> bool:

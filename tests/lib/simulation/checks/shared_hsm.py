@@ -141,9 +141,9 @@ def _has_sharer_in_run(step: Transition, host: Host, name: str) -> bool:
 
 
 def _is_left_to_provision(step: Transition, host: Host, name: str) -> bool:
-    """Return whether a retirement has said that it leaves the key of an item with ``state: absent``."""
+    """Return whether a retirement has failed for leaving the key of an item with ``state: absent``."""
     item = host.items[name]
-    is_named = f"{item['key']}: this key stays on the token" in step.outcome.screen
+    is_named = any(problem.id == "key-left-on-token" for problem in step.outcome.problems)
     return step.run.playbook == "retire_host" and item.get("state") == "absent" and is_named
 
 

@@ -7,10 +7,11 @@
 from __future__ import annotations
 
 import datetime
+from pathlib import Path
 
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from simulation import pki
+from simulation import locations, pki
 from simulation.hosts import SERVED_TOKEN_KEYS
 from simulation.ledger import Key
 from simulation.player.runs import Run
@@ -122,6 +123,40 @@ def decrypt_data(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     if key and has_seen(simulation, f"copy {remedy['path']}"):
         key.is_loss_accepted = True
         delete_copy(simulation, remedy["path"])
+
+
+@action
+def release_key(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Give a stolen key that has no item one with state: absent, and run apply on its host."""
+    host = simulation.world.find_host(remedy["host"])
+    if host is None:
+        return
+    paths = [record["place"] for record in simulation.state.vault.records.get(remedy["key_id"], ())]
+    paths += [
+        copy.path for copy in simulation.state.copies if copy.host is host and copy.key.key_id == remedy["key_id"]
+    ]
+    for path in paths:
+        name = _name_item(path)
+        is_on_host = locations.is_on_token(path) or Path(path).parent == host.keys_dir
+        has_item = name in host.items or any(locations.belongs_to(path, item) for item in host.items.values())
+        if is_on_host and not has_item:
+            host.add_item(name)["state"] = "absent"
+    run_and_follow(simulation, Run("provision", limit=host.name))
+
+
+@action
+def declare_token_key(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Give a key on the token of a retiring host an item without state: absent."""
+    host = simulation.world.find_host(remedy["host"])
+    name = _name_item(remedy["key"])
+    if host and host.token:
+        item = host.items[name] if name in host.items else host.add_item(name)
+        item.pop("state", None)
+
+
+def _name_item(path: str) -> str:
+    name = locations.read_label(path) if locations.is_on_token(path) else Path(path).name
+    return name.partition(".")[0]
 
 
 @action

@@ -5,7 +5,7 @@
 """What is left after the playbook compromise, and the exit status."""
 
 import datetime
-import json
+import os
 import shutil
 from pathlib import Path
 
@@ -13,6 +13,7 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from luks import archived_disks
+from plays import problem_ends
 from plays.story import create_scene
 from simulation import exit_table, pki, services
 from simulation.exit_table import PASSES, change_item, damage_file, delete_file, set_variables, switch_off
@@ -159,31 +160,70 @@ def fail_once(fleet):
     assert not outcome.succeeded
 
 
-def warns(text):
-    """Return the step that runs the playbook, and requires that it passes with a warning, which the report has too."""
+def fails_with_status(text):
+    """Return the step that requires that the playbook and the status fail, and that the report has this left to do."""
 
     def run(fleet):
         path = fleet.world.desk / "report.txt"
-        screen = fleet.succeed("compromise", keyops_compromise_report=str(path)).screen
-        saved = path.read_text()
-        assert text in saved.partition("Left to do:")[2]
-        for line in saved.splitlines():
-            screen = screen.replace(json.dumps(line), "")
-        assert text in screen
+        assert text in fleet.play("compromise", keyops_compromise_report=str(path)).message
+        assert text in path.read_text().partition("Left to do:")[2]
+        assert not fleet.play("status").succeeded
 
     return run
 
 
+def ends_for_status(fleet):
+    fleet.succeed("compromise")
+    assert "Unfinished" not in fleet.play("status").screen
+
+
+def declare_absent(fleet):
+    key = fleet.world.find_host("host1").items["old-files"]["key"]
+    fleet.site.hosts["host1"]["keyops_keys"].append({"key": key, "state": "absent"})
+    fleet.play("apply")
+
+
+def overwrite_encrypted_file(fleet):
+    fleet.clock.advance(days=1)
+    key = pki.generate_key().private_bytes(
+        serialization.Encoding.PEM,
+        serialization.PrivateFormat.PKCS8,
+        serialization.BestAvailableEncryption(services.PASSPHRASE.encode()),
+    )
+    path = fleet.world.find_host("host1").keys_dir / "old-files.key"
+    path.write_bytes(key)
+    os.utime(path, (fleet.clock.now().timestamp(),) * 2)
+
+
+def declare_again(fleet):
+    item = fleet.world.find_host("host1").items["old-files"]
+    fleet.site.hosts["host1"]["keyops_keys"].append({**item, "accept_declared_usage": True})
+    fleet.play("compromise")
+    fleet.play("apply")
+
+
+def hold_request_of_stolen_key(fleet):
+    exit_table.hold_request(fleet, "host1", fleet.variables["keyops_compromised_keys"][0])
+
+
 def names_no_unknown_host(fleet):
     assert "The inventory lacks" not in fleet.succeed("compromise").screen
+    assert "the inventory lacks, has the stolen key" not in fleet.play("status").screen
 
 
-UNKNOWN_HOST = warns("The inventory lacks host1")
+UNKNOWN_HOST = "The inventory lacks host1"
 THEFT = steal("signing")
 ARCHIVED_THEFT = steal("old-files")
 DEPARTURE = set_variables(keyops_departed_owner="alice@example.com", keyops_reason="resigned")
 BREAK_IN = set_variables(keyops_compromised_host="host1", keyops_reason="break-in")
 UNFINISHED_MEMBER = "member.key may not be in effect"
+GONE = [
+    ARCHIVED_THEFT,
+    undeclare("host1", "old-files"),
+    delete_file("host1", "old-files.key"),
+    fails_with_status("has not found it there"),
+]
+CHANGED = [ARCHIVED_THEFT, undeclare("host1", "old-files"), overwrite_encrypted_file, fails_with_status("cannot read")]
 
 ROWS = {
     "nothing": ([THEFT], PASSES),
@@ -201,13 +241,27 @@ ROWS = {
     "an unreadable key": ([THEFT, damage_file("host1", "signing.key")], "host1 may use a stolen key"),
     "an encrypted file without an item": ([ARCHIVED_THEFT, undeclare("host1", "old-files")], "cannot read that file"),
     "a recorded key that is not searched for": ([ARCHIVED_THEFT, leave_out_host_without_list], "Add host1 to"),
-    "a recorded key that is gone": (
-        [ARCHIVED_THEFT, undeclare("host1", "old-files"), delete_file("host1", "old-files.key"), warns("not found it")],
+    "a recorded key that is gone": (GONE, "has not found it there"),
+    "nothing, once that key is declared absent": ([*GONE, declare_absent, ends_for_status], PASSES),
+    "a changed encrypted file": (CHANGED, "cannot read that file"),
+    "nothing, once that file has an item": ([*CHANGED, declare_again, ends_for_status], PASSES),
+    "a signing key that is not searched for": (
+        [THEFT, leave_out_host_without_list, fails_with_status("Add host1 to")],
+        "Add host1 to",
+    ),
+    "a signing key on an unknown host": ([THEFT, remove_first_host, fails_with_status(UNKNOWN_HOST)], UNKNOWN_HOST),
+    "an archived key on an unknown host": (
+        [ARCHIVED_THEFT, remove_first_host, fails_with_status(UNKNOWN_HOST)],
+        UNKNOWN_HOST,
+    ),
+    "a request that a CA holds": (
+        [THEFT, hold_request_of_stolen_key, fails_with_status("deny request 7 ")],
+        "request:7",
+    ),
+    "nothing, once that request is denied": (
+        [THEFT, hold_request_of_stolen_key, set_variables(keyops_revoked_by_hand="request:7"), ends_for_status],
         PASSES,
     ),
-    "a signing key that is not searched for": ([THEFT, leave_out_host_without_list, warns("Add host1 to")], PASSES),
-    "a signing key on an unknown host": ([THEFT, remove_first_host, UNKNOWN_HOST], PASSES),
-    "an archived key on an unknown host": ([ARCHIVED_THEFT, remove_first_host, UNKNOWN_HOST], PASSES),
     "nothing, once that host is retired": (
         [THEFT, remove_first_host, retire_first_host, names_no_unknown_host],
         PASSES,
@@ -216,7 +270,6 @@ ROWS = {
         [THEFT, succeed("compromise"), remove_first_host, names_no_unknown_host],
         PASSES,
     ),
-    "an unknown host, after a departure": ([DEPARTURE, remove_first_host, UNKNOWN_HOST], PASSES),
     "an agent's key": ([steal_agents_key], "Report the recovery agent"),
     "a disk key": ([steal_disk_key], "(disk key"),
     "a compromised host": ([BREAK_IN], "Rebuild host1"),
@@ -233,7 +286,7 @@ ROWS = {
     "a departed owner's certificate": ([DEPARTURE, change_issuer], "Have their CAs revoke 1"),
     "lost records, after a departure": ([DEPARTURE, lose_ca_records], "a CA had records"),
     "an undeclared crl_file, after a departure": ([DEPARTURE, undeclare("host2", "member")], "is not in keyops_keys"),
-    "a skipped crl_file, after a departure": ([DEPARTURE, remove_crl_file_option, warns("still accepts")], PASSES),
+    "a skipped crl_file, after a departure": ([DEPARTURE, remove_crl_file_option], "still accepts"),
     "nothing, after a waiver": (
         [THEFT, change_issuer, accept_other_root, succeed("provision"), revoke_by_hand],
         PASSES,
@@ -270,3 +323,49 @@ def test_the_report_names_the_own_task_that_has_ended_a_replacement(table):
         del fleet.site.hosts["host1"]["keyops_rotation_notify"]
 
     table.check([THEFT, notify("host1", END_PLAY), check_report], PASSES)
+
+
+def run_compromise(fleet):
+    return lambda added: fleet.play("compromise", **added)
+
+
+def test_a_departed_persons_key_on_an_unknown_host_fails_until_that_host_is_retired(table):
+    with table.restore() as fleet:
+        DEPARTURE(fleet)
+        remove_first_host(fleet)
+
+        def retire(_problem):
+            fleet.succeed("retire_host", keyops_host="host1", keyops_host_is_gone=True, keyops_departed_owner="")
+
+        problem_ends.check("key-holder-not-searched", run_compromise(fleet), "run retire_host for host1", retire)
+
+
+def test_a_host_whose_keys_the_vault_lacks_fails_until_its_items_are_removed(table):
+    with table.restore() as fleet:
+        fleet.site.hosts["host3"] = {"keyops_keys": [{"key": "/etc/ssl/never.key", "usage": "authentication"}]}
+        fleet.variables.update(keyops_compromised_host="host3", keyops_reason="break-in")
+        assert [problem.id for problem in fleet.play("compromise").problems] == ["no-key-of-host-known"]
+        fleet.variables.update(keyops_rebuilt=True, keyops_hosts="all")
+        fleet.site.hosts["host3"].update({**fleet.site.hosts["host2"], **fleet.site.hosts["host3"]})
+
+        def remove_items(_problem):
+            fleet.site.hosts["host3"]["keyops_keys"] = []
+
+        problem_ends.check("no-key-of-host-known", run_compromise(fleet), "remove its items", remove_items)
+
+
+def test_a_foreign_crl_must_list_the_serial_number_whatever_its_date(table):
+    with table.restore() as fleet:
+        authority = fleet.world.authority
+        stolen = fleet.world.desk / "foreign.pem"
+        certificate = authority.certify_with_root(pki.generate_key().public_key())
+        stolen.write_bytes(certificate.public_bytes(pki.PEM))
+        fleet.clock.advance(minutes=5)
+        signed = fleet.clock.now()
+        fleet.variables.update(keyops_compromised_certificate=str(stolen), keyops_reason="stolen")
+        fleet.variables["keyops_revoked_by_hand"] = [f"{certificate.serial_number:x}"]
+
+        def update_crl(_problem):
+            authority.write_root_crl([certificate.serial_number], signed)
+
+        problem_ends.check("crl-file-lacks-revocation", run_compromise(fleet), "into keyops_crls", update_crl)

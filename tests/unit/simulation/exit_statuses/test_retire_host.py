@@ -11,7 +11,7 @@ import pytest
 from cryptography import x509
 from plays.story import create_scene
 from simulation import exit_table
-from simulation.exit_table import PASSES, damage_file, set_variables, switch_off, use_check_mode
+from simulation.exit_table import PASSES, damage_file, hold_request, set_variables, switch_off, use_check_mode
 
 
 def build(world):
@@ -55,27 +55,70 @@ def report_break_in(fleet):
     assert "Rebuild host1" in fleet.play("compromise", keyops_compromised_host="host1").message
 
 
-def warns_of_member(fleet):
-    assert "member.key may still accept a revoked certificate" in fleet.succeed("retire_host").screen
+def read_member_crls(fleet):
+    return Path(fleet.get_item("host2", "member")["crl_file"]).read_text()
+
+
+def updates_member(fleet):
+    before = read_member_crls(fleet)
+    fleet.play("retire_host")
+    assert read_member_crls(fleet) != before
+
+
+def hold_own_request(fleet):
+    """Give host1 a request that a CA holds, so that the run fails although it has revoked certificates."""
+    hold_request(fleet, "host1", "1" * 64)
+
+
+def remove_crl_file_option(fleet):
+    del fleet.get_item("host2", "member")["crl_file"]
+
+
+def end_membership(fleet):
+    remove_crl_file_option(fleet)
+    fleet.succeed("provision")
+
+
+def remove_roots(fleet):
+    del fleet.site.shared["keyops_trusted_roots"]
+
+
+def leave_out_member(fleet):
+    assert "member.key still accepts a revoked certificate" in fleet.play("retire_host", limit="host1").message
+
+
+def copy_banned_key(fleet):
+    """Put a banned key of host2 on host1."""
+    item = fleet.get_item("host2", "member")
+    shutil.copy(item["key"], fleet.world.find_host("host1").keys_dir / "copy.key")
+    assert "Remove host1:" in fleet.play("compromise", keyops_compromised_certificate=item["certificate"]).message
 
 
 def follow_advice_to_remove_host(fleet):
-    assert "Remove host1 from the inventory" in fleet.succeed("retire_host").screen
+    assert "remove host1 from the inventory" in fleet.succeed("retire_host").screen
     assert "remove it from the inventory" in fleet.play("rotate").message
     del fleet.site.hosts["host1"]
     fleet.succeed("rotate")
     fleet.variables["keyops_host_is_gone"] = True
-    screen = fleet.succeed("retire_host").screen
-    assert "from the inventory" not in screen and "may still accept" not in screen
+    assert "from the inventory" not in fleet.succeed("retire_host").screen
 
 
 ROWS = {
     "nothing": ([], PASSES),
-    "a crl_file": ([warns_of_member], PASSES),
+    "nothing, since the run updates a crl_file": ([updates_member], PASSES),
+    "a request, which holds back no CRL": ([hold_own_request, updates_member], "Have the CA deny request 7 "),
+    "nothing, once that request is denied": (
+        [hold_own_request, set_variables(keyops_revoked_by_hand="request:7")],
+        PASSES,
+    ),
+    "a crl_file that is skipped": ([remove_crl_file_option], "member.key still accepts a revoked certificate"),
+    "a crl_file without roots": ([remove_roots], "has no keyops_trusted_roots"),
+    "nothing, once the member is included": ([leave_out_member], PASSES),
+    "a banned key that stays": ([copy_banned_key], "this key is banned, but it stays"),
     "nothing, once the host has left the inventory": ([follow_advice_to_remove_host], PASSES),
     "a certificate of another CA": ([change_issuer], "Have their CAs revoke 2"),
     "that certificate, in check mode": ([change_issuer, use_check_mode], PASSES),
-    "nothing, after a waiver": ([change_issuer, revoke_by_hand], PASSES),
+    "nothing, after a waiver": ([end_membership, change_issuer, revoke_by_hand], PASSES),
     "a withheld CRL": ([withhold_crl], "withholds its CRL"),
     "a mistyped name": ([set_variables(keyops_host="host9", keyops_host_is_gone=True)], "host9"),
     "an unreachable host": ([switch_off("host1")], "No route to host"),

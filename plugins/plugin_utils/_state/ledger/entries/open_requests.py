@@ -4,7 +4,8 @@
 
 """Store, for each host, the requests that CAs have held and whose results no run has fetched (docs/formats.md).
 
-Only the CA's answer removes an entry. It outlasts its key and its host, because the CA may still issue the certificate.
+Only the CA's answer, or the operator's report of it, removes an entry. It outlasts its key and its host, because the CA
+may still issue the certificate.
 """
 
 from __future__ import annotations
@@ -92,6 +93,15 @@ def record(vault: Vault | None, host: str, findings: Sequence[Finding]) -> None:
     except VaultError as error:
         cause = f"the vault's list of the requests that CAs hold for {host} may be out of date: {error.cause}"
         messages.report(Message("held-requests-not-recorded", cause, error.remedy))
+
+
+def remove(vault: Vault, request: OpenRequest) -> None:
+    """Forget a request."""
+
+    def revise(table: journal.Table) -> journal.Entries:
+        return {name: asdict(stored) for name, stored in _parse_table(table).items() if stored != request}
+
+    journal.update(vault, paths.open_requests, notes.hash_host(request.host), revise)
 
 
 def _parse_table(table: journal.Table) -> dict[str, OpenRequest]:

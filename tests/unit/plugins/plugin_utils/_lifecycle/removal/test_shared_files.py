@@ -9,6 +9,7 @@ from __future__ import annotations
 import shutil
 
 import pytest
+from plays import problem_ends
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.discovery import mounts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.host_retirement import (
@@ -81,3 +82,18 @@ def test_another_path_counts_only_on_a_network_share(scene, host, mount, kind):
     prove(scene)
 
     assert remove(host) == (kind == OTHER_VOLUME)
+
+
+def test_a_kept_file_fails_the_run_until_it_is_declared_a_separate_copy(scene, host, mount):
+    mount(NETWORK_SHARE)
+    share(scene, host.folder / "mail.key")
+    prove(scene)
+    options = {}
+    run = problem_ends.call(lambda: remove(host, **options))
+
+    problem_ends.check(
+        "shared-key-file-kept",
+        run,
+        "destroy_unarchived: true",
+        lambda _problem: options.update(destroy_unarchived=True),
+    )

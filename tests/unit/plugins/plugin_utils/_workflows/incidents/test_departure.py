@@ -527,7 +527,7 @@ def test_the_report_names_a_key_that_passed_to_another_owner_before_the_departur
 
 
 @pytest.mark.system
-def test_keys_that_pass_on_before_the_departure_are_left_to_do_until_they_are_rotated(station):
+def test_keys_that_pass_on_before_the_departure_are_named_until_they_are_rotated(station):
     items = provision_mail_keys(station)
     hers = [read_key_id(item) for item in items]
     for item in items:
@@ -535,24 +535,24 @@ def test_keys_that_pass_on_before_the_departure_are_left_to_do_until_they_are_ro
         item["former_owner"] = ALICE
     station.run("provision")
 
-    left = station.leave().screen.partition("Left to do:")[2]
-    named = re.findall(r"keyops.lifecycle.rotate -e keyops_rotate_key_ids=(\w+)", left)
+    advice = station.leave().screen.partition("Advice, which")[2]
+    named = re.findall(r"keyops.lifecycle.rotate -e keyops_rotate_key_ids=(\w+)", advice)
     assert named == hers
     station.run("rotate", keyops_rotate_key_ids=named)
-    assert "Nothing." in station.leave().screen.partition("Left to do:")[2]
+    assert "Advice, which" not in station.leave().screen
 
 
 @pytest.mark.system
-def test_the_report_gives_present_locations_and_leaves_the_removal_to_do(station):
+def test_the_report_gives_present_locations_and_advises_the_removal(station):
     item = station.add("decrypt", "key_agreement", key_owner=ALICE)
     station.run("provision")
     station.run("rotate", keyops_rotate_key_ids=[read_key_id(item)])
 
-    report, _separator, left = station.leave().screen.partition("Left to do:")
+    report, _separator, advice = station.leave().screen.partition("Advice, which")
 
     listed = re.findall(r"host1:(\S+) \(key (\w+)", report.partition("Archives")[2].partition("Items that")[0])
     assert set(listed) == {(copy.path, copy.key.key_id) for copy in station.simulation.state.copies}
-    assert "Remove the keys" in left and "Nothing." not in left
+    assert "Remove the keys" in advice
 
 
 @pytest.mark.parametrize(
@@ -604,6 +604,6 @@ def test_key_that_gets_its_owner_on_a_renamed_host_ends_with_the_departure(stati
     item["key_owner"] = ALICE
     station.run("provision")
 
-    station.leave()
+    assert "The inventory lacks host1" in station.leave(succeeds=False).message
 
     assert station.revoked == read_serials(item)
