@@ -122,10 +122,10 @@ def test_a_root_stays_after_its_item_has_left_a_host_with_a_second_ca(fleet):
     for member in fleet.members:
         member["issuer"] = build_issuer(moved, "safe2")
 
-    screen = fleet.run("provision", limit="safe2,web1").screen
+    outcome = fleet.run("provision", limit="safe2,web1", fails_with="keeps the root CN=Example root")
 
     assert verify_web2(fleet) == "OK"
-    assert "keeps the root CN=Example root" in screen
+    assert [problem.id for problem in outcome.problems] == ["unlisted-root-still-trusted"]
 
 
 @pytest.mark.parametrize("keeps_item", [True, False])

@@ -416,7 +416,7 @@ def _explain_kept(path: str, entry: Entry) -> Message:
 
 def _explain_namesake(path: str, root: Entry) -> Message:
     cause = (
-        f"{path} keeps {root.description} with the key {root.key_id[:16]}..., because valid certificates depend on it. "
+        f"{path} keeps {root.description}, because valid certificates depend on it. "
         "The CA of that name in keyops_trusted_roots has another key and location"
     )
     remedy = _offer_replacement() + ". To distrust it now, delete it from the file"
