@@ -16,6 +16,7 @@ from ..module_utils._protocol.common import ErrorRow, TaskResult
 from ..modules.applied_keys import ARGUMENT_SPEC
 from ..plugin_utils._ansible import (
     batch_sizes,
+    expected_heads,
     fact_names,
     guards,
     item_origins,
@@ -154,6 +155,7 @@ class ActionModule(LifecycleAction):
         return self._gather_names(declared)
 
     def _run_entry_file(self, task: ControllerTask[Any, Vault | None]) -> TaskResult:
+        expected_heads.report_rollback(task.vault)
         try:
             with late_warnings.assume_partial_list(self._scope.has_partial_lists):
                 return applied_keys.run(task, self._describe_play(task))

@@ -11,7 +11,7 @@ from typing import Any
 from ..module_utils._base.errors import OptionError
 from ..module_utils._protocol.common import ErrorRow, TaskResult
 from ..modules.key_archive import ARGUMENT_SPEC
-from ..plugin_utils._ansible import guards
+from ..plugin_utils._ansible import expected_heads, guards
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.failures import Failure
 from ..plugin_utils._ansible.host_reply import HostFailed
@@ -79,6 +79,7 @@ class ActionModule(LifecycleAction):
         return {"changed": False, "results": []}
 
     def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
+        expected_heads.report_rollback(task.vault)
         if not task.params["_registers_declared"]:
             return run(task)
         # Not at the top: the schema of keyops_keys is slow to load, and only the role needs it here.

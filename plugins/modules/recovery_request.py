@@ -24,8 +24,8 @@ options:
     description:
       - The keys to request.
       - If omitted, the request covers every key that was ever archived for O(key_owner), from any host. This key
-        history is needed to read old mail and files. One approval per agent covers all of it. Frozen keys and disk
-        keys are skipped with a warning.
+        history is needed to read old mail and files. One approval per agent covers all of it. Disk keys are skipped
+        with a warning. Frozen keys are skipped too, and fail the run at its end.
     type: list
     elements: dict
     suboptions:
@@ -139,6 +139,11 @@ options:
     type: list
     elements: str
     version_added: 1.6.0
+  _requested_owners:
+    description: Internal. The owners of all requests that the role creates in this run.
+    type: list
+    elements: str
+    version_added: 2.0.0
 extends_documentation_fragment:
   - keyops.lifecycle.options.letters
   - keyops.lifecycle.options.recovery_policy
@@ -258,6 +263,7 @@ ARGUMENT_SPEC = {
     "_reads_policy": {"type": "bool"},
     "_listed_keys": {"type": "list", "elements": "str", "no_log": False},
     "_listed_patterns": {"type": "list", "elements": "str"},
+    "_requested_owners": {"type": "list", "elements": "str"},
 }
 
 

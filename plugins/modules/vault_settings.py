@@ -77,7 +77,7 @@ options:
     description:
       - After the settings are applied, also write the instructions for decrypting a key without this software to the
         secret C(README) of the engine at O(vault.mount), one field per page. Pages from a newer release are kept.
-      - If the credential lacks permission for this, the module warns.
+      - If the credential lacks permission for this, the run fails at its end.
     type: bool
     default: false
 extends_documentation_fragment:

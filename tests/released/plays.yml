@@ -8,6 +8,9 @@ private_names: {}
 
 # The tests and scenarios that must fail (README.md).
 differences:
+  - test: tests/integration/openbao/test_openbao_privileges.py::test_the_vault_says_how_its_keys_are_opened
+    fails_with: vault-readme-not-written
+    corrects: A run passed although it could not store the instructions for a recovery without this software.
   - test: "tests/integration/plays/test_ended_plays.py::test_an_ended_host_is_named_and_the_others_are_done[end_host-False-linear]"
     fails_with: hosts-ended-by-own-tasks
     corrects: A run passed although a task of the user had ended an unfinished host.

@@ -36,6 +36,7 @@ class _InternalOptions(TypedDict, total=False):
     """The options that only the collection sets."""
 
     _reads_policy: bool | None
+    _requested_owners: list[str] | None
     _listed_keys: list[str] | None
     _listed_patterns: list[str] | None
 

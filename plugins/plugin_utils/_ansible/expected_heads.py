@@ -25,6 +25,7 @@ from ...module_utils._base.remedies import offer
 from ...module_utils._pki.statements.codec import Head
 from .._state.log import event_log, known_heads
 from .._state.vault.contract import Vault
+from .._state.vault.open import EmptyVault
 from . import run_notes
 from .ansible_internals import read_host_variables
 from .host_vaults import HostVaults
@@ -52,6 +53,15 @@ def watch(templar: Any, variables: Mapping[str, Any], vault_options: Mapping[str
 
     vault.evidence.announce_first_contact = lambda: run_notes.add(first_contact_topic, "no head was remembered")
     vault.evidence.read_expected = lambda: _read(templar, variables, vault_options, vault, excuse)
+
+
+def report_rollback(vault: Vault | None) -> None:
+    """Fail the run at its end if the vault is known to be rolled back. Only one task of the run checks each vault."""
+    if vault is None or isinstance(vault, EmptyVault):
+        return
+    topic = f"check for a rollback {vault.address}"
+    if not run_notes.read(topic) and run_notes.claim(topic):  # a claim takes a lock, which empties the read cache
+        messages.report(*known_heads.list_doubts(vault))
 
 
 def _read(

@@ -131,7 +131,7 @@ def _decrypt_with_recovery_request(task: ControllerTask[protocol.Options], reque
         task.call(CLOSE, None)
         key_recovery.withdraw_letters(task, request_id)
 
-    messages.report(*known_heads.list_doubts(task.vault))
+    messages.report(*known_heads.list_doubts_of_recovery(task.vault))
     vault_contents.report_invalid_records(contents.revisions.values())
     messages.report(*unreadable_files)
     return reply.raw

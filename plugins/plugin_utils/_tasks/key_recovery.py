@@ -126,7 +126,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         _record_keys(task, keys.other_items, reply, relay.get("declared", []))  # 4
     if event_keys and task.params["letters"] and _is_complete(task, request_id, reply.results):
         withdraw_letters(task, request_id)
-    messages.report(*file_problems, *known_heads.list_doubts(task.vault))
+    messages.report(*file_problems, *known_heads.list_doubts_of_recovery(task.vault))
     result = reply.raw
 
     with (

@@ -30,7 +30,6 @@ from ...module_utils._base.formats.freeze import compute_freeze_id
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.formats.record import Record, check_id
 from ...module_utils._base.fs import safe_files
-from ...module_utils._base.messages import Message
 from ...module_utils._base.remedies import Remedy, offer
 from ...module_utils._custody.sealing.groups import parse_groups
 from ...module_utils._custody.sealing.sealed_keys import RecoveryGroup
@@ -50,7 +49,7 @@ from .._custody.membership.group_policy import FindPolicy
 from .._custody.recoverability.explanations import format_key_count
 from .._custody.retention.revision_retirement import RevisionRetirement
 from .._oversight.status.undeclared_items import InventoryItems
-from .._state.ledger import alarms, decisions, records, retirement_waits
+from .._state.ledger import alarms, decisions, records, retirement_waits, stored_shares
 from .._state.ledger.entries import freezes
 from .._state.log import event_log, known_heads
 from .._state.vault.contract import Vault
@@ -407,7 +406,7 @@ class _Round:
             with messages.hold():  # agents without a post-quantum key are normal here
                 rows: list[protection_protocol.Row] = self._protect_shares()["results"]
         except MissingLibrary as error:
-            messages.report(Message("layer-not-added", error.cause, error.remedy))
+            messages.report(stored_shares.describe_missing_layer(error.cause, error.remedy))
             return
 
         added = sum(row["added"] for row in rows)

@@ -56,7 +56,7 @@ from .._state.vault.contract import Vault
 from .._workflows.letters import outbox
 from .._workflows.letters.request_letters import RequestLetters
 
-#: How many keys without a valid record are listed in warnings when all of an owner's keys are requested.
+#: How many keys without a valid record are named when all of an owner's keys are requested.
 _MAX_LISTED_UNKNOWN_KEYS = 20
 
 
@@ -132,7 +132,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     messages.report(*requested_destinations.describe(forecast, reply.relay.get("problems", {})))
     _report_unextractable_keys(items, request)
     disk_requests.report_doubts(task.vault, disk_keys)
-    messages.report(*known_heads.list_doubts(task.vault))
+    messages.report(*known_heads.list_doubts_of_recovery(task.vault))
     alarm_reasons = alarms.read_with_log(task.vault, key_ids, activity.read_events)
     messages.report(*alarms.describe(alarm_reasons))
     report_invalid_records(archived.revisions[key_id] for key_id in key_ids)
@@ -167,9 +167,17 @@ def _select_keys(task: ControllerTask[protocol.Options]) -> _Selection:
         return _Selection(task.params["keys"], key_history.resolve_owner(task.vault, key_owner).name)
 
     with task.log.refusals_recorded("request", []):
-        history = key_history.read(task.vault, key_owner)
+        history = _omit_requested_owners(task, key_history.read(task.vault, key_owner))
         archived, key_ids, omissions = _select_owner_keys(task.vault, history, task.params["email"])
     return _Selection([_build_item(key_id, None) for key_id in key_ids], history.owner.name, archived, omissions)
+
+
+def _omit_requested_owners(task: ControllerTask[protocol.Options], history: KeyHistory) -> KeyHistory:
+    """Leave out the other owners whose keys this run requests too, or that were requested for the same reason."""
+    if not history.revisions or not (history.former or history.uncovered_ids):
+        return history
+    requested_ids = stored_requests.find_requested_keys(task.vault, task.params["reason"])
+    return history.omit_requested(task.params.get("_requested_owners") or (), requested_ids)
 
 
 def _build_item(key_id: str, destination: str | None) -> protocol.KeyItem:
@@ -447,7 +455,8 @@ def choose_keys(
     omissions = []
     for key_id in sorted(frozen):
         cause = f"key {key_id} is frozen and was not requested: {frozen[key_id]}"
-        omissions.append(Message("frozen-key-not-requested", cause, key_id=key_id))
+        remedy = "Have " + freeze_standing.offer_unfreezing(key_id)
+        omissions.append(Message("frozen-key-not-requested", cause, remedy, key_id=key_id))
     for key_id in sorted(destroyed):
         cause = f"key {key_id} was destroyed by a decision of its agents"
         omissions.append(Message("destroyed-key-not-requested", cause, key_id=key_id))

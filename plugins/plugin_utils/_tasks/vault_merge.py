@@ -16,13 +16,13 @@ from __future__ import annotations
 import os
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import OptionError
 from ...module_utils._base.formats import paths
 from ...module_utils._base.messages import Message
-from ...module_utils._base.remedies import Remedy, offer
+from ...module_utils._base.remedies import offer
 from ...module_utils._custody.sealing.groups import parse_groups
 from ...module_utils._protocol import vault_merge as protocol
 from ...module_utils._protocol.common import TaskResult
@@ -200,7 +200,8 @@ def _merge_copy(task: ControllerTask[protocol.Options], copy: Vault, reasons: Ma
         task.log.remember_head(new_head, binds_copies=bool(key_states))
         merge.restore(both, plan)
     alarms = archive_rules.raise_alarms(both, task.log) if both.is_trusted else []
-    messages.report(*omissions, *orders, *alarms)
+    messages.report(*(replace(omission, place=task.params["copy"] or "") for omission in omissions))
+    messages.report(*merge_report.describe_signing_keys(plan, task.vault), *orders, *alarms)
 
     rows: list[protocol.Row] = []
     for agent_id, count in counts_by_agent.items():
@@ -241,7 +242,8 @@ def _describe_revived_keys(vault: Vault, decision_ids: Mapping[str, str]) -> Ite
     """Name the decisions, given by key ID, that have destroyed keys of which the vault has archives."""
     revived = [key_id for key_id, revisions in records.read_valid(vault, decision_ids).items() if revisions]
     for decision_id in sorted({decision_ids[key_id] for key_id in revived}):
-        remedy = Remedy(f"run the playbook decide again with the decision {decision_id}")
+        text = f"run the playbook decide again with the decision {decision_id}"
+        remedy = offer(text, "run", playbook="decide", keyops_decision_id=decision_id, keyops_purpose="destroy")
         yield Message("destruction-not-merged", "destroyed keys are back in the vault", remedy)
 
 

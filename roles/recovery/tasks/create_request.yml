@@ -23,6 +23,7 @@
     _reads_policy: "{{ not __keyops_is_drill | default(false) }}"  # see recover.yml
     _listed_keys: "{{ omit if __keyops_is_drill | default(false) else __keyops_listed_keys }}"
     _listed_patterns: "{{ __keyops_listed_patterns }}"
+    _requested_owners: "{{ __keyops_selected.requests_to_create | map(attribute='key_owner', default='') | list }}"
   register: keyops_request
 
 - name: Show what to tell the agents

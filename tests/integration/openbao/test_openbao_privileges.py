@@ -260,7 +260,7 @@ def test_the_vault_says_how_its_keys_are_opened(cluster: Cluster, trier: Permiss
     admin["token"] = cluster.token("administrator", policy)  # as docs/how-to/production.md had it in an earlier release
     gone = {"keyops_vault_removed_agents": ["3" * 64]}
     output = " ".join(role(cluster, **ALL, **gone, keyops_vault_admin=admin).split())
-    assert 'add to its policy: path "keyops/data/README"' in output and "changed=0" in output and "status=0" in output
+    assert 'add to its policy: path "keyops/data/README"' in output and "changed=0" in output and "status=2" in output
     assert "0 of " in output.split("Summarize the changes")[1]
 
 

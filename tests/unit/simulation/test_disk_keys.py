@@ -16,6 +16,7 @@ from unittest import mock
 import pytest
 from luks import luks_images
 from luks.luks_images import FAST, PASSPHRASE, cryptsetup
+from plays import problem_ends
 from simulation import history
 from simulation.faults import Fault
 from simulation.player import playbooks
@@ -182,12 +183,17 @@ def test_a_stale_key_is_noticed_and_replaced(server, invalidate, problem, slot_c
     assert len(luks_images.list_slots(server.image)) == slot_count
 
 
+@pytest.mark.system
 def test_damage_to_the_header_is_noticed(server):
     luks_images.overwrite(server.image, 0, 4096)
     damaged = server.image.read_bytes()
-    assert "cryptsetup repair" in server.succeed().screen
-    assert server.image.read_bytes() == damaged
-    assert server.note.state == "valid"
+
+    def repair(_problem):
+        assert server.image.read_bytes() == damaged
+        assert server.note.state == "valid"
+        cryptsetup("repair", server.image)
+
+    problem_ends.check("disk-header-damaged", lambda added: server.run(**added), "cryptsetup repair", repair)
 
     luks_images.overwrite(server.image, 0, 1 << 20)
     server.refuse("no LUKS header")
@@ -223,16 +229,30 @@ def test_the_documented_reencryption_revokes_a_disk_key(server):
     assert luks_images.opens(server.image, server.read_key())
 
 
-def test_an_absent_device_is_not_checked_until_it_is_retired(server):
+@pytest.mark.system
+def test_an_absent_device_fails_the_run_until_it_is_retired(server):
     server.image.unlink()
-    assert "not checked" in server.succeed().screen
-    assert not server.note.is_checked
-    assert "absent" in server.run("rotate", keyops_rotate_key_ids=[server.note.key_id]).message
 
-    server.item["retired"] = True
-    assert server.succeed().changed
+    def retire(_problem):
+        assert not server.note.is_checked
+        assert "absent" in server.run("rotate", keyops_rotate_key_ids=[server.note.key_id]).message
+        server.host.variables["keyops_disks"].append({"device": f"UUID={server.note.uuid}", "retired": True})
+
+    problem_ends.check("disk-is-absent", lambda added: server.run(**added), "retired: true", retire)
     assert not server.succeed().changed
     assert server.note.state == "former"
+
+
+@pytest.mark.system
+def test_an_absent_volume_with_a_released_key_fails_the_run_until_it_is_attached(server):
+    server.release()
+    first = server.image.read_bytes()
+    luks_images.create(server.image)
+
+    def attach(_problem):
+        server.image.write_bytes(first)
+
+    problem_ends.check("exposed-volume-is-absent", lambda added: server.run("rotate", **added), "Attach it", attach)
 
 
 def test_a_blank_disk_at_the_device_does_not_end_the_absent_ones_protection(server):
@@ -246,9 +266,9 @@ def test_a_blank_disk_at_the_device_does_not_end_the_absent_ones_protection(serv
 
 
 @pytest.mark.full
-def test_an_absent_device_is_retired_with_its_only_volume(server):
+def test_an_absent_device_is_retired_by_its_own_item(server):
     server.image.unlink()
-    server.host.variables["keyops_disks"].append({"device": f"UUID={server.note.uuid}", "retired": True})
+    server.item["retired"] = True
     assert server.succeed().changed
     assert not server.succeed().changed
     assert server.note.state == "former"
@@ -272,7 +292,12 @@ def test_a_clone_gets_its_own_key_and_keeps_the_inherited_slot(server):
     assert luks_images.list_slots(server.image) == [0, 1]
 
     server.release()
-    assert "RELEASED OR COMPROMISED" in clone.succeed("rotate").screen
+    problem_ends.check(
+        "exposed-keyslot-not-recorded",
+        lambda added: clone.run("rotate", **added),
+        f"luksKillSlot {clone.image} 1",
+        lambda _problem: luks_images.kill_slot(clone.image, 1),
+    )
 
 
 @pytest.mark.parametrize(("playbook", "others"), [("rotate", []), ("provision", [{"device": "/old", "retired": True}])])

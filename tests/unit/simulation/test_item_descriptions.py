@@ -10,6 +10,7 @@ from unittest import mock
 
 import pytest
 import yaml
+from plays import problem_ends
 from plays.counted_fleet import CountedFleet
 from simulation.player import project
 from simulation.player.runs import Run
@@ -142,12 +143,14 @@ def test_a_removed_key_s_description_goes(fleet):
     assert list(fleet.read()) == ["mail"]
 
 
-def test_a_failure_to_write_is_only_advice(fleet):
-    with mock.patch.object(item_descriptions, "update", side_effect=VaultError("the disk is full")):
-        outcome = fleet.play("provision")
+def test_a_failure_to_write_fails_the_run_until_it_is_written(fleet):
+    def provision(variables):
+        return fleet.measure(Run("provision", variables, limit=HOST)).outcome
 
-    assert any("may be out of date: the disk is full" in warning for warning in outcome.warnings)
-    fleet.play("provision")
+    with contextlib.ExitStack() as fault:
+        fault.enter_context(mock.patch.object(item_descriptions, "update", side_effect=VaultError("the disk is full")))
+        problem_ends.check("vault-not-updated", provision, "Correct the cause", lambda _problem: fault.close())
+
     assert list(fleet.read()) == ["mail", "web"]
 
 

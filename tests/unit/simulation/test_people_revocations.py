@@ -108,15 +108,45 @@ def test_a_lost_device_includes_the_keys_that_a_merge_has_brought_back(staff_sit
     staff_site.clock.advance(days=1)
     order = staff_site.order(person, "lost_device")
     assert not staff_site.run(**(order if is_repeated else {})).has_failed_task
-    merged = run(staff_site, "merge", keyops_vault_copy=str(newer), keyops_accept_rollback="found")
-    assert [problem.id for problem in merged.problems] == ["merged-keys-not-revoked"] * is_repeated
-    assert (f"at once with keyops_people_lost_device={person.id}" in merged.screen) == is_repeated
 
-    outcome = run(staff_site, "people", **order)
+    def merge(variables):
+        return run(staff_site, "merge", keyops_vault_copy=str(newer), keyops_accept_rollback="found", **variables)
 
-    assert outcome.succeeded, outcome.message
+    def give_order(_problem):
+        outcome = run(staff_site, "people", **order)
+        assert outcome.succeeded, outcome.message
+
+    if is_repeated:
+        printed = f"at once with keyops_people_lost_device={person.id}"
+        problem_ends.check("merged-keys-not-revoked", merge, printed, give_order)
+    else:
+        assert merge({}).succeeded
+        give_order(None)
+        assert merge({}).succeeded
     assert list_revoked(staff_site, person) == [True, True]
-    assert run(staff_site, "merge", keyops_vault_copy=str(newer), keyops_accept_rollback="found").succeeded
+
+
+@pytest.mark.full
+def test_a_merge_fails_until_an_order_with_unfinished_revocations_is_repeated(staff_site, tmp_path):
+    simulation = staff_site.simulation
+    person = staff_site.supply()
+    backups.back_up(simulation, None)
+    order = staff_site.order(person, "lost_device")
+    ca_key = simulation.world.authority.key_path
+    moved = shutil.move(ca_key, tmp_path)
+    assert not run(staff_site, "people", **order).succeeded
+    shutil.move(moved, ca_key)
+    newer = shutil.copy(simulation.world.vault_path, tmp_path / "newer.db")
+    backups.restore_vault(simulation, simulation.notes["backups"][0])
+    assert run(staff_site, "merge", keyops_accept_rollback="disk failure").succeeded
+    staff_site.clock.advance(days=1)
+    run(staff_site, "people", **staff_site.order(person, "add_device"))
+
+    def merge(variables):
+        return run(staff_site, "merge", keyops_vault_copy=str(newer), keyops_accept_rollback="found", **variables)
+
+    problem_ends.check("unfinished-order-not-merged", merge, "Repeat it", lambda _: run(staff_site, "people", **order))
+    assert list_revoked(staff_site, person) == [True, True]
 
 
 @pytest.mark.full

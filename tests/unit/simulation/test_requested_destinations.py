@@ -169,8 +169,8 @@ def test_an_old_key_returns_even_if_its_certificate_cannot_be_written(simulation
 
     recovered = play(simulation, "recover", HOST, [item])
 
-    assert recovered.succeeded, recovered.message
-    assert former.exists() and "recovered without its certificate" in recovered.screen
+    assert former.exists() and not recovered.has_failed_task
+    assert [problem.id for problem in recovered.problems] == ["certificate-not-restored"]
 
 
 def test_the_new_key_is_still_expected_after_the_overwritten_one_has_returned(simulation, directory):

@@ -7,15 +7,19 @@
 import json
 import shlex
 import sqlite3
+from contextlib import ExitStack, closing
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from cryptography import x509
+from plays import problem_ends
 from simulation import drill
 from simulation.player import modules, playbooks
 from simulation.player.runs import Run
 from simulation.player.templating import Variables
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins, run_problems
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault import sqlite
 
 REVOKED = "KL049"
@@ -41,6 +45,12 @@ def report(simulation):
 
 
 def revoke(simulation, item, module="revoked_certificates", has_vault=True):
+    result = call_revocation(simulation, item, module, has_vault)
+    assert result["changed"] and not result.get("failed"), result
+    return result
+
+
+def call_revocation(simulation, item, module, has_vault=True, **added):
     world = simulation.world
     ca = {"key": str(world.authority.key_path), "certificate": str(world.authority.certificate_path)}
     options = (
@@ -50,12 +60,10 @@ def revoke(simulation, item, module="revoked_certificates", has_vault=True):
         options["vault"] = {"path": str(world.vault_path), "create": True}
     options["certificates"] = [Path(item["certificate"]).read_text()]
     # The action plugin itself runs, because it decides whether the vault can be written.
-    variables = Variables({"inventory_hostname": "localhost", "playbook_dir": str(world.directory)})
-    result = modules.run(
+    variables = Variables({"inventory_hostname": "localhost", "playbook_dir": str(world.directory), **added})
+    return modules.run(
         modules.Call(world.build_site(), f"keyops.lifecycle.{module}", options, variables, {}, False, None)
     )
-    assert result["changed"] and not result.get("failed"), result
-    return result
 
 
 def replace_key(simulation, item):
@@ -186,13 +194,20 @@ def test_a_plain_revocation_is_shown_and_resolved_without_the_cas_records(simula
 
 @pytest.mark.full
 @pytest.mark.parametrize("module", ["revoked_certificates", "issuer_revocation"])
-def test_a_vault_that_cannot_be_opened_for_writing_does_not_stop_a_revocation(simulation, module, monkeypatch):
-    def refuse(_connection):
-        raise sqlite3.OperationalError("attempt to write a readonly database")
-
+def test_a_vault_that_cannot_be_opened_for_writing_does_not_stop_a_revocation(simulation, module):
+    refusal = sqlite3.OperationalError("attempt to write a readonly database")
     item = provision(simulation, "api").items["api"]
-    monkeypatch.setattr(sqlite, "_enable_wal", refuse)  # root ignores a file's mode
-    assert "may not show that 1 certificate(s) are revoked" in str(revoke(simulation, item, module))
+
+    def revoke_again(variables):
+        with closing(run_logins.RunMemory()) as memory, mock.patch.object(run_logins, "_run", memory):
+            assert not call_revocation(simulation, item, module, **variables).get("failed")
+            problems = run_problems.read()
+        return problem_ends.CallVerdict(not problems, problems)
+
+    with ExitStack() as fault:
+        fault.enter_context(mock.patch.object(sqlite, "_enable_wal", side_effect=refusal))  # root ignores a file's mode
+        problem_ends.check("vault-not-updated", revoke_again, "repeat the same", lambda _problem: fault.close())
+    assert report(simulation)[0] == ["revoked"]
 
 
 @pytest.mark.full

@@ -10,6 +10,7 @@ from pathlib import Path
 from unittest import mock
 
 import pytest
+from plays import problem_ends
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
@@ -49,7 +50,7 @@ def test_a_stolen_key_that_the_backup_never_knew_stays_banned_and_revoked(simula
     newer = restore(world, backup)
 
     untrusted = play(world, "merge", keyops_vault_copy=newer)
-    assert [problem.id for problem in untrusted.problems] == ["merge-leaves-keys-out"]
+    assert [problem.id for problem in untrusted.problems] == ["merge-leaves-keys-out", "vault-rolled-back"]
     assert "NOT restored: ban of key" in untrusted.screen
     assert any(remedy["action"] == "repeat" and "keyops_accept_rollback" in remedy for remedy in untrusted.remedies)
     succeed(world, "merge", keyops_accept_rollback="disk failure")
@@ -80,3 +81,25 @@ def test_a_retired_host_stays_retired_and_has_lost_no_key(simulation):
     retired.install()
     succeed(world, "retire_host", keyops_host=retired.name, keyops_reason="again", keyops_rebuilt=True)
     succeed(world, "provision")
+
+
+@pytest.mark.parametrize("playbook", ["apply", pytest.param("archive", marks=pytest.mark.full)])
+def test_a_run_on_a_restored_vault_does_its_work_and_fails_until_the_merge(simulation, playbook):
+    world = simulation.world
+    host = world.add_host("old-files")
+    key = host.items["old-files"]["key"]
+    succeed(world, "apply")
+    backup = shutil.copy(world.vault_path, world.directory / "backup.db")
+    host.add_item("mail")
+    succeed(world, "apply")
+    restore(world, backup)
+
+    def accept(_problem):
+        with open_vault({"path": str(world.vault_path)}) as vault:
+            assert len({path.split("/")[1] for path in vault.list("records/")}) == 2
+        moved = shutil.move(key, world.directory)
+        assert "rolled back" in succeed(world, "request", keyops_host=host.name, keyops_reason="lost").screen
+        shutil.move(moved, key)
+        succeed(world, "merge", keyops_accept_rollback="disk failure")
+
+    problem_ends.check("vault-rolled-back", lambda added: play(world, playbook, **added), "accept_rollback", accept)

@@ -14,11 +14,15 @@ from ....module_utils._base.formats import paths
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.remedies import offer
 from ....module_utils._pki.keys.identity import key_id_of_certificate
+from ....module_utils._pki.statements import event_statement
 from ....module_utils._pki.statements import request_statement as requests
 from ....module_utils._pki.statements.request_statement import RecoveryRequest
 from ..._state.ledger import standing
+from ..._state.vault import paging
 from ..._state.vault.contract import Vault
 from ..._state.vault.suggestion import suggest_stored
+
+_EVENTS_PER_PAGE = 200
 
 
 def read_verified(vault: Vault, request_id: str) -> RecoveryRequest:
@@ -59,6 +63,17 @@ def read_destinations(vault: Vault, request_id: str) -> dict[str, str]:
     with _add_request_id_to_errors(request_id):
         request = RecoveryRequest.read_unverified(envelope)
     return {key_id: request.get_destination(key_id) for key_id in request.key_ids}
+
+
+def find_requested_keys(vault: Vault, reason: str) -> set[str]:
+    """Return the IDs of the keys requested for this reason. This reads the log: a restorer cannot list requests."""
+    contents = (content for _path, content in paging.walk_objects(vault, paths.EVENTS, _EVENTS_PER_PAGE))
+    key_ids: set[str] = set()
+    for event in event_statement.parse_all(contents):
+        _request, _colon, stated_reason = event.detail.partition(": ")
+        if (event.action, event.outcome, stated_reason) == ("request", "success", reason):
+            key_ids.update(key_id for key_id, _detail in event.keys)
+    return key_ids
 
 
 def can_continue(vault: Vault, request_id: str) -> bool:

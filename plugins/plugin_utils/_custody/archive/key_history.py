@@ -10,9 +10,9 @@ It cannot remove a key from the list.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from itertools import islice
+from itertools import chain, islice
 
 from ....module_utils._base import messages, remedies
 from ....module_utils._base.errors import ObjectNotFound, OptionError
@@ -54,8 +54,7 @@ class KeyHistory:
         revisions: The revisions of each key's record, sorted by key ID.
         unknown: The IDs of the keys without a valid revision, whose owner is therefore unknown.
         owners: All key owners in the vault.
-        other_owners: If the owner's name is an email address, the owners of further keys with a certificate for it.
-        other_key_ids: The IDs of those keys.
+        other_owners: If the owner's name is an email address, the IDs of further keys for it, by their owners.
         former: By former owner of the person, the revisions of the further keys in the history.
         namesakes: By owner and address, the IDs of the remaining keys with a certificate for another of the addresses.
     """
@@ -64,8 +63,7 @@ class KeyHistory:
     revisions: RevisionsByKey = field(repr=False)
     unknown: tuple[str, ...]
     owners: frozenset[str] = field(default=frozenset(), repr=False)
-    other_owners: frozenset[str] = frozenset()
-    other_key_ids: tuple[str, ...] = ()
+    other_owners: Mapping[str, Sequence[str]] = field(default_factory=dict)
     former: Mapping[str, RevisionsByKey] = field(default_factory=dict, repr=False)
     namesakes: Mapping[tuple[str, str], Sequence[str]] = field(default_factory=dict)
 
@@ -86,7 +84,21 @@ class KeyHistory:
             remedy = offer("look the address up with the playbook status", "correct")
             nearest = suggest(address, addresses)
             raise ObjectNotFound(f"email: no key of {key_owner!r} has a certificate for {address!r}{nearest}", remedy)
-        return replace(self, revisions=selected, other_owners=frozenset(), other_key_ids=(), former={}, namesakes={})
+        return replace(self, revisions=selected, other_owners={}, former={}, namesakes={})
+
+    def omit_requested(self, key_owners: Collection[str], key_ids: set[str]) -> KeyHistory:
+        """Return the history without the other owners whose keys are in other requests.
+
+        Args:
+            key_owners: The former owners whose keys the same run requests.
+            key_ids: The keys that earlier runs have requested.
+        """
+        former = {
+            name: keys for name, keys in self.former.items() if name not in key_owners and not key_ids.issuperset(keys)
+        }
+        namesakes = {names: keys for names, keys in self.namesakes.items() if not key_ids.issuperset(keys)}
+        other_owners = {name: keys for name, keys in self.other_owners.items() if not key_ids.issuperset(keys)}
+        return replace(self, former=former, namesakes=namesakes, other_owners=other_owners)
 
     def list_unrequested(self) -> list[Message]:
         """Name the keys that may be the person's, and that a recovery request for this one owner cannot have."""
@@ -100,16 +112,22 @@ class KeyHistory:
                 f"not requested: {join_first(key_ids, _MAX_NAMED_KEYS)}, with a certificate for {address!r} but the "
                 f"owner {key_owner!r}"
             )
-            remedy = Remedy(
+            remedy = offer(
                 f"If that is the same person, repeat this with {format_owner_option(key_owner)} "
-                f"{format_option('keyops_request_email', address)} ({_DATA_OWNER_HINT})"
+                f"{format_option('keyops_request_email', address)} ({_DATA_OWNER_HINT})",
+                "correct",
             )
-            found.append(Message("address-has-other-owner", cause, remedy, place=self.owner.name))
+            found.append(Message("request-is-incomplete", cause, remedy, place=self.owner.name))
         if len(self.namesakes) > _MAX_NAMED_OWNERS:
             cause = "further owners have keys for these addresses"
-            remedy = Remedy("look them up with the playbook status")
-            found.append(Message("address-has-other-owner", cause, remedy, place=self.owner.name))
+            remedy = offer("look them up with the playbook status", "correct")
+            found.append(Message("request-is-incomplete", cause, remedy, place=self.owner.name))
         return found
+
+    @property
+    def other_key_ids(self) -> list[str]:
+        """The IDs of the keys in ``other_owners``."""
+        return sorted(set(chain.from_iterable(self.other_owners.values())))
 
     @property
     def uncovered_ids(self) -> set[str]:
@@ -136,7 +154,7 @@ class KeyHistory:
         return [*self.owner.advice, Message("hold-is-incomplete", cause, remedy, place=self.owner.name)]
 
     def _explain_uncovered(self, key_ids: set[str]) -> tuple[str, Remedy]:
-        names = self.other_owners.union(key_owner for key_owner, _address in self.namesakes)
+        names = {*self.other_owners, *(key_owner for key_owner, _address in self.namesakes)}
         owners = join_first([repr(name) for name in sorted(names)], _MAX_NAMED_OWNERS)
         cause = (
             f"not covered: {len(key_ids)} key(s) with a certificate for an address of {self.owner.name!r}, but "
@@ -152,11 +170,11 @@ class KeyHistory:
             f"{len(self.former[key_owner])} key(s) of {self.owner.name!r} have the former owner {key_owner!r}, and "
             "need a request of their own"
         )
-        remedy = Remedy(
-            f"The playbook request creates it; otherwise repeat this with {format_owner_option(key_owner)} "
-            f"({_DATA_OWNER_HINT}, with another keyops_data_folder)"
+        remedy = offer(
+            f"Repeat this with {format_owner_option(key_owner)} ({_DATA_OWNER_HINT}, with another keyops_data_folder)",
+            "correct",
         )
-        return Message("former-owner-needs-request", cause, remedy, place=self.owner.name)
+        return Message("request-is-incomplete", cause, remedy, place=self.owner.name)
 
     def _explain_other_owners(self, key_owner: str) -> tuple[str, Remedy]:
         """Name the other owners of keys that are certified for the owner's address, and how to request these keys."""
@@ -256,20 +274,17 @@ def _add_keys_with_same_address(vault: Vault, history: KeyHistory, other_keys: I
         matching_owners: set[str] = set().union(*(key.owners for key, _shared in matches))
         other_people = owner_names.find_claimed(vault, matching_owners, owner.person)
 
-    other_owners: set[str] = set()
-    other_key_ids = []
+    other_owners: dict[str, list[str]] = {}
     namesakes: dict[tuple[str, str], list[str]] = {}
     for key, shared in matches:
         if other_people.intersection(map(owner_spellings.normalize, key.owners)):
             continue
         if own_address in shared:
-            other_owners |= key.owners
-            other_key_ids.append(key.key_id)
+            for key_owner in key.owners:
+                other_owners.setdefault(key_owner, []).append(key.key_id)
         else:
             namesakes.setdefault((min(key.owners), min(shared)), []).append(key.key_id)
-    return replace(
-        history, other_owners=frozenset(other_owners), other_key_ids=tuple(other_key_ids), namesakes=namesakes
-    )
+    return replace(history, other_owners=other_owners, namesakes=namesakes)
 
 
 def list_owners_to_request(vault: Vault, name: str) -> list[str]:

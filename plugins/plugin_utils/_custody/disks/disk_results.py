@@ -11,7 +11,6 @@ from collections.abc import Sequence
 from ....module_utils._base import messages
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.messages import Message
-from ....module_utils._base.playbook_names import ROTATE
 from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.disks import headers
 from ....module_utils._protocol.common import Diff
@@ -92,13 +91,14 @@ def report_findings(state: HostDisks, disk: Disk) -> None:
     if disk.volume["state"] == "absent" and disk.previous and not disk.error:
         pending = f", although {disk.reason}" if disk.reason else ""
         cause = escape_controls(f"{device}: not checked, because the device is absent{pending}")
-        remedy = Remedy(escape_controls(slot_notes.explain_retirement(disk.previous.uuid)))
+        remedy = _offer_attaching(device, disk.previous.uuid)
         messages.report(Message("disk-is-absent", cause, remedy, device, disk.previous.key_id))
     for note in state.list_absent_notes(disk):
         messages.report(_explain_absent_volume(device, note, note.key_id in state.exposed_ids))
     if disk.volume["needs_repair"]:
         cause = f"{device}: one of the two copies of its header is damaged"
-        remedy = Remedy(escape_controls(f"run: {headers.build_command('repair', device, disk.volume['uuid'])}"))
+        command = headers.build_command("repair", device, disk.volume["uuid"])
+        remedy = offer(escape_controls(f"run: {command}"), "correct")
         messages.report(Message("disk-header-damaged", cause, remedy, place=device))
     for slot in state.list_unrecorded_slots(disk):
         messages.report(_explain_unrecorded(device, disk.volume, slot, slot["key_id"] in state.exposed_ids))
@@ -106,12 +106,16 @@ def report_findings(state: HostDisks, disk: Disk) -> None:
 
 def _explain_absent_volume(device: str, note: SlotNote, is_exposed: bool) -> Message:
     cause = escape_controls(f"{device}: the volume {note.uuid} is absent, and was not checked")
-    retire = Remedy(escape_controls(slot_notes.explain_retirement(note.uuid)))
     if not is_exposed:
+        retire = Remedy(escape_controls(slot_notes.explain_retirement(note.uuid)))
         return Message("other-volume-is-absent", cause, retire, device, note.key_id)
     cause += ", although its disk key was RELEASED OR COMPROMISED"
-    remedy = f"Attach it, and run {ROTATE.name}. " + retire
-    return Message("exposed-volume-is-absent", cause, remedy, device, note.key_id)
+    return Message("exposed-volume-is-absent", cause, _offer_attaching(device, note.uuid), device, note.key_id)
+
+
+def _offer_attaching(device: str, uuid: str) -> Remedy:
+    attach = offer("Attach it, and run this again", "attach_disk", device=device, uuid=uuid)
+    return attach + escape_controls(f". {slot_notes.explain_retirement(uuid)}")
 
 
 def _explain_unrecorded(place: str, volume: Volume, slot: Slot, is_exposed: bool) -> Message:

@@ -76,7 +76,7 @@ def read_unconfirmed(
         if handover.state == DECLINED:
             declined = _describe_declined(names[agent_id], handover.detail)
             cause = f"{names[agent_id]!r} already has shares of this host's keys, although {declined.cause}"
-            messages.report(Message("declined-agent-has-shares", cause, declined.remedy))
+            messages.report(Message("declined-agent-has-shares", cause, declined.remedy, place=names[agent_id]))
     return found
 
 

@@ -70,7 +70,7 @@ def record(host: ManagedHost, findings: Findings, origin: Origin) -> None:
             description = _update(stored, item, listed.get(name), origin)
             descriptions[name] = replace(description, is_encrypted=_is_encrypted(item.declaration, stored, findings))
 
-    item_descriptions.update_or_advise(host.vault, host.name, change)
+    item_descriptions.update_or_report(host.vault, host.name, change)
 
 
 def _update(stored: Description | None, item: PublicItem, listed: PublicItem | None, origin: Origin) -> Description:

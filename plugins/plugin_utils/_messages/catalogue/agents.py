@@ -53,86 +53,85 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "agent-key-other-algorithm",
         Kind.ADVICE,
-        "An agent's existing post-quantum key has another algorithm than the task asks for, and is kept",
+        "An agent's enrolment keeps the existing post-quantum key, which works but has another algorithm than a new "
+        "one would get",
     ),
     Entry(
         "agents-without-layer",
         Kind.ADVICE,
-        "Some agents have no post-quantum key, so their shares do not get that layer",
+        "The shares of all agents with a post-quantum key have that layer. Some agents have not enrolled such a key, "
+        "which is optional",
         "Have them run `keyops-agent enrol` again, and use their new `agent.yml`",
-        is_about_host=False,
-    ),
-    Entry(
-        "layer-not-added",
-        Kind.ADVICE,
-        "The controller cannot add the post-quantum layer to the stored shares",
-        "Install `cryptography` 48 or later on the controller",
         is_about_host=False,
     ),
     Entry(
         "share-does-not-open",
         Kind.ADVICE,
-        "An agent's proof has failed for a share",
+        "An agent's proof has recorded that a share does not open. That agent no longer counts in `status`, and the "
+        "audit fails",
         "Notify the officer, who runs `status`",
         is_about_host=False,
     ),
     Entry(
         "prover-goes-last",
         Kind.ADVICE,
-        "The prover of a new group has answered before the other agents",
+        "The prover of a new group has answered before the other agents, and gets another letter. The present agents "
+        "keep their shares meanwhile",
         "Answer the next letter once they have taken over their shares",
         is_about_host=False,
     ),
     Entry(
         "old-shares-kept",
         Kind.ADVICE,
-        "Replaced shares are not destroyed before their successors have proven their keys and approved",
+        "Replaced shares are kept, as they must be, until their successors have proven their keys and approved",
         "Run `agents`, and collect the replies to its letters",
         is_about_host=False,
     ),
     Entry(
         "letters-not-written",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "A recovery request is stored, but its letters were not written",
         "Correct the cause, and run `agents`",
-        is_about_host=False,
     ),
     Entry(
         "letters-not-withdrawn",
         Kind.ADVICE,
-        "A recovery is complete, but its letters are still open",
+        "A recovery is complete. Its letters are no longer needed, and the next run of `agents` withdraws them",
         "Run `agents`, which withdraws them",
         is_about_host=False,
     ),
     Entry(
         "keys-left-out-of-decision",
         Kind.ADVICE,
-        "A decision cannot include some keys of its owner",
+        "A decision about an owner's keys skips those to which it must not apply, such as held, destroyed or "
+        "written-off keys and disk keys in use",
         is_about_host=False,
     ),
     Entry(
         "decision-lacks-approvals",
         Kind.ADVICE,
-        "Too few agents have approved a destruction",
+        "Nothing is destroyed before a quorum has approved. The playbook `decide` fails for that anyway",
         "Run `agents`, and collect the replies to its letters",
         is_about_host=False,
     ),
     Entry(
         "archives-not-destroyed",
         Kind.ADVICE,
-        "A decision has not destroyed all of its keys' archives",
+        "Archives are kept because of a hold or a lack of valid approvals. The playbook `decide` fails for that anyway",
         is_about_host=False,
     ),
     Entry(
         "deposits-keep-destroyed-keys",
         Kind.ADVICE,
-        "Escrow deposits may still hold keys whose archives were destroyed",
+        "The vault's archives are destroyed as decided. No run can check or change the deposits that an escrow agency "
+        "has",
         is_about_host=False,
     ),
     Entry(
         "group-change-pending",
         Kind.ADVICE,
-        "Archived keys are not sealed to a changed group before its present agents have confirmed the change",
+        "A change of a group awaits its agents' replies. Archived keys keep their group meanwhile, and the agents who "
+        "stay can recover them",
         "Run `agents`, and collect the replies to its letters",
         is_about_host=False,
     ),
@@ -146,13 +145,14 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "handover-declined",
         Kind.ADVICE,
-        "Archived keys keep their recovery groups, because the handover to a new agent was declined",
+        "The handover to a new agent was declined, so archived keys keep their groups. The run fails anyway for a key "
+        "that the other agents cannot recover",
         "Correct the agent's `agent.yml`, or have the letter answered again. Then run `agents`",
         is_about_host=False,
     ),
     Entry(
         "declined-agent-has-shares",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "An agent has shares of a host's keys, although the handover to that agent was declined",
         "Correct the agent's `agent.yml`, or have the letter answered again. Then run `agents`",
     ),

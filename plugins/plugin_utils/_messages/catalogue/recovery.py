@@ -23,24 +23,10 @@ ENTRIES = (
     ),
     Entry(
         "request-is-incomplete",
-        Kind.ADVICE,
-        "Keys with a certificate for the owner's address are archived for other owners, and were not requested",
-        "Request them for those owners, with `keyops_request_email`",
-        is_about_host=False,
-    ),
-    Entry(
-        "address-has-other-owner",
-        Kind.ADVICE,
-        "Keys of another owner have a certificate for one of the person's addresses",
-        "If that is the same person, request them for that owner",
-        is_about_host=False,
-    ),
-    Entry(
-        "former-owner-needs-request",
-        Kind.ADVICE,
-        "Some of a person's keys are archived for a former owner, and need a request of their own",
-        "Request them for that owner",
-        is_about_host=False,
+        Kind.PROBLEM,
+        "A request for all of a person's keys leaves out keys of a former owner, or of other owners with the person's "
+        "addresses",
+        "If they are the same person's, request them for those owners, with the same reason",
     ),
     Entry(
         "hold-is-incomplete",
@@ -51,56 +37,62 @@ ENTRIES = (
     Entry(
         "selection-is-incomplete",
         Kind.ADVICE,
-        "A decision does not cover other owners' keys for the person's addresses",
+        "A decision covers the named owner's keys, as asked. Other owners' keys for the same addresses stay as they "
+        "are",
         "If they are the same person's, name them in `keyops_decision_keys`",
         is_about_host=False,
     ),
     Entry(
         "frozen-key-not-requested",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "A request for all of an owner's keys leaves out a frozen one",
-        is_about_host=False,
+        "Have its agents unfreeze it, and request the keys again",
     ),
     Entry(
         "destroyed-key-not-requested",
         Kind.ADVICE,
-        "A request for all of an owner's keys leaves out a destroyed one",
+        "A request for all of an owner's keys skips one whose archive the agents have destroyed on purpose",
         is_about_host=False,
     ),
     Entry(
         "written-off-key-not-requested",
         Kind.ADVICE,
-        "A request for all of an owner's keys leaves out one that is written off",
+        "A request for all of an owner's keys skips one that an operator has written off as unrecoverable",
         is_about_host=False,
     ),
     Entry(
         "key-of-unknown-owner",
         Kind.ADVICE,
-        "A key in the vault has no valid record, so it may belong to the requested owner",
+        "A request has all of the owner's valid archives. Another archive is too damaged to show its owner, and "
+        "`status` fails for it",
         "see key_archive_info",
         is_about_host=False,
     ),
     Entry(
         "request-keeps-its-expiry",
         Kind.ADVICE,
-        "An open recovery request is reused, although `expires_in` differs",
+        "A repeated request is the open one, with the expiry that the agents have been shown, although `expires_in` "
+        "differs",
         "For another expiry, give another reason: that creates a new request, which the agents must approve again",
     ),
     Entry(
         "request-file-unreadable",
         Kind.ADVICE,
-        "The file of an open recovery request on a host cannot be read",
+        "A host skips the unreadable file of an earlier recovery request. Its keys can be requested again, and "
+        "`recover` fails for that request",
     ),
     Entry(
         "request-without-layer",
         Kind.ADVICE,
-        "The controller lacks ML-KEM, so approvals will lack the post-quantum layer of their shares",
+        "A request works without the optional post-quantum layer, because the controller lacks ML-KEM. The audit "
+        "reports that",
         is_about_host=False,
     ),
     Entry(
         "items-unreadable-in-recovery",
         Kind.ADVICE,
-        "A request or a recovery goes on without the host's items, which are invalid",
+        "Keys are requested or recovered as asked. They do not need the host's items, which are invalid and fail "
+        "`apply`",
         "Correct `keyops_keys`",
     ),
     Entry(
@@ -120,133 +112,142 @@ ENTRIES = (
     Entry(
         "recovered-key-unextractable",
         Kind.ADVICE,
-        "A key is requested into a token that will never release it again",
+        "A key is requested into a token that will never release it again, as its item declares. Its archive stays",
         "To allow that, set extractable: true in its item before the recovery; this request remains valid",
     ),
     Entry(
         "key-has-other-agents",
         Kind.ADVICE,
-        "An agent is no agent of one of the requested keys, and approves only the others",
+        "An agent approves the requested keys of which they have a share. The others have other agents",
         is_about_host=False,
     ),
     Entry(
         "share-not-released",
         Kind.ADVICE,
-        "An agent cannot release their share of one of the requested keys",
+        "An agent cannot release their share of one of the requested keys. The agent's command fails for that anyway",
         is_about_host=False,
     ),
     Entry(
         "approval-without-layer",
         Kind.ADVICE,
-        "An agent's machine lacks ML-KEM, so the approval has no post-quantum layer",
+        "An approval is valid without the optional post-quantum layer, because the agent's machine lacks ML-KEM. The "
+        "audit reports that",
         is_about_host=False,
     ),
     Entry(
         "approval-file-unusable",
         Kind.ADVICE,
-        "A file with approvals is damaged or unreadable",
+        "A damaged or unreadable file with approvals is skipped. The recovery fails anyway unless the others are a "
+        "quorum",
         is_about_host=False,
     ),
     Entry(
         "recovered-by-former-quorum",
         Kind.ADVICE,
-        "Agents who have been replaced have released keys with their old shares",
+        "Keys are recovered with the old shares of replaced agents, which are valid until they are retired",
         "Run the playbook agents to retire the old shares",
         is_about_host=False,
     ),
     Entry(
         "banned-key-recovered",
         Kind.ADVICE,
-        "A recovered key is banned as compromised",
+        "A banned key is recovered as asked, to decrypt old data. It stays banned",
         "use it only to decrypt old data, then remove it",
     ),
     Entry(
         "recovered-keys-not-sealed",
         Kind.ADVICE,
-        "Keys that were recovered through memory could not be sealed to the current groups",
+        "Keys are recovered, and keep their existing archives. The current groups are invalid, and `apply` fails for "
+        "that",
     ),
     Entry(
         "recovered-key-without-certificate",
         Kind.ADVICE,
-        "A recovered key has `certificate_on_token`, but no certificate",
+        "A key is recovered, and has no certificate that `certificate_on_token` could store. `apply` stores one once "
+        "it is issued",
     ),
     Entry(
         "certificate-not-restored",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "A key is recovered, but its certificate cannot be written",
         "Correct the file or its directory, and run recover again with this request's ID in keyops_request_id",
     ),
     Entry(
         "restored-without-chain",
         Kind.ADVICE,
-        "A certificate is restored without a chain, because its issuer's certificate was not found",
+        "A key and its certificate are restored. No run can tell whether it needs a chain, because its issuer is "
+        "unknown",
         "Unless the issuer is a root, add the chain to the file",
     ),
     Entry(
         "chain-source-unreadable",
         Kind.ADVICE,
-        "A file that may have the chain of a restored certificate cannot be read",
+        "A key and its certificate are restored. One of the optional sources of its chain is unreadable, and the "
+        "others are used",
     ),
     Entry(
         "disk-key-not-requested",
         Kind.ADVICE,
-        "A request for all of an owner's keys leaves out a disk key",
+        "A request for all of an owner's keys skips disk keys, which are released only when they are requested by name",
         "If the volume does not unlock, request it with `keyops_request_disk`",
         is_about_host=False,
     ),
     Entry(
         "disk-key-may-not-unlock",
         Kind.ADVICE,
-        "A requested disk key is stale, replaced or untested",
+        "A stale, replaced or untested disk key is requested as asked. Only trying it shows whether it unlocks the "
+        "volume",
         is_about_host=False,
     ),
     Entry(
         "volume-has-other-keys",
         Kind.ADVICE,
-        "No key of a volume is known to unlock it, and the latest was chosen",
+        "The latest key of a volume is requested. Only trying them shows which of its keys unlocks it",
         "If it does not unlock the volume, request another by its key ID",
         is_about_host=False,
     ),
     Entry(
         "disk-is-absent",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "A declared device is absent, so its disk key was not checked",
-        "If it is gone, set `retired: true`",
+        "Attach it. If it is gone, set `retired: true`",
     ),
     Entry(
         "other-volume-is-absent",
         Kind.ADVICE,
-        "A device shows another volume than before, and the earlier one was not checked",
+        "Volumes take turns at one device. The attached one is checked, and the other keeps its archived key",
         "If it is gone, list it by UUID with `retired: true`",
     ),
     Entry(
         "exposed-volume-is-absent",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "A volume whose disk key was released or compromised is absent",
         "Attach it, and run again",
     ),
     Entry(
         "disk-header-damaged",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "One of the two copies of a LUKS header is damaged",
         "Run `cryptsetup repair`",
     ),
     Entry(
         "keyslot-not-recorded",
         Kind.ADVICE,
-        "A keyslot is marked as a disk key, but is not recorded for this host",
+        "A keyslot that this host has not recorded, such as a clone's, is left alone. It is not marked as a released "
+        "or stolen key",
         "Remove the keyslot",
     ),
     Entry(
         "exposed-keyslot-not-recorded",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "An unrecorded keyslot is marked as a disk key that was released or compromised",
         "Remove the keyslot",
     ),
     Entry(
         "released-disk-key-kept",
         Kind.ADVICE,
-        "A released disk key is kept, because its request has not expired by the host's clock",
+        "A released disk key is still needed until its request expires by the host's clock too. `apply` then replaces "
+        "it",
         "If a clock is wrong, correct it",
     ),
     Entry(

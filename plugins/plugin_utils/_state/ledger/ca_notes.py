@@ -58,7 +58,7 @@ def record_banned(vault: Vault, certificates: Mapping[str, bytes]) -> None:
 
 
 def record_reported(vault: Vault | None, certificates: Iterable[bytes], digests: Collection[str], reason: str) -> None:
-    """Taint the keys of the CA certificates that an issuer has revoked for compromise; warn if that fails.
+    """Taint the keys of the CA certificates that an issuer has revoked for compromise; report a failure.
 
     ``digests`` selects the revoked ones among the DER ``certificates``.
     """
@@ -72,7 +72,7 @@ def record_reported(vault: Vault | None, certificates: Iterable[bytes], digests:
             revoked_cas.add_taints(vault, map(identity.key_id, public_keys))
     except VaultError as error:
         cause = f"{ROTATE.name}, the status and the audit may not know that a revoked CA's certificates are invalid"
-        messages.report(Message("ca-revocation-not-recorded", f"{cause}: {error.cause}", error.remedy))
+        messages.report(Message("vault-not-updated", f"{cause}: {error.cause}", error.remedy))
 
 
 def _record(vault: Vault, public_keys: Collection[bytes], stored: Iterable[KnownCertificate]) -> None:

@@ -125,7 +125,7 @@ def _describe(vault: Vault, name: str, person: Names | None, bearers: Iterable[N
             f"the keys of {_quote(claimed)} are not covered, because another person than {person.id!r} has that "
             "name too"
         )
-        remedy = Remedy("Correct the column former_owners, and run people")
+        remedy = offer("Correct the column former_owners, and run people", "correct")
         advice.append(Message("former-owner-of-two-people", cause, remedy, place=person.id))
     return Owner(person.id, person, person.former_owners - claimed, related_ids, tuple(advice))
 

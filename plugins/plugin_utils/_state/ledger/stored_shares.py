@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING
 from ....module_utils._base.errors import MissingLibrary, OptionError, RecoveryGroupError
 from ....module_utils._base.formats import paths, x509_loading
 from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._custody.sealing.sealed_keys import RecoveryGroup
 from ....module_utils._pki.keys import public_keys
 from ....module_utils._protocol.common import GroupOption
@@ -134,6 +135,11 @@ def read_recipients(
     return _drop_unsupported_recipients(recipients)
 
 
+def describe_missing_layer(cause: str, remedy: Remedy) -> Message:
+    """Return the problem that the controller cannot add the layer. Its place lets one acceptance cover all hosts."""
+    return Message("post-quantum-layer-missing", cause, remedy, place="controller")
+
+
 def _drop_unsupported_recipients(recipients: dict[str, KemRecipient]) -> tuple[dict[str, KemRecipient], list[Message]]:
     """Return the post-quantum recipients and no message; or none and a message if the library lacks ML-KEM."""
     if not recipients:
@@ -145,9 +151,7 @@ def _drop_unsupported_recipients(recipients: dict[str, KemRecipient]) -> tuple[d
         post_quantum_keys.import_library()
     except MissingLibrary as error:
         problem = f"the shares of {len(recipients)} agent(s) are stored without their post-quantum layer"
-        return {}, [
-            Message("post-quantum-layer-missing", f"{problem}, which the controller adds: {error.cause}", error.remedy)
-        ]
+        return {}, [describe_missing_layer(f"{problem}, which the controller adds: {error.cause}", error.remedy)]
     return recipients, []
 
 

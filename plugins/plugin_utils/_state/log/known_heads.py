@@ -187,13 +187,21 @@ def _list_logs_at_address(vault: Vault) -> set[str]:
 def list_doubts(vault: Vault) -> list[Message]:
     """Return a message if the vault was restored to an older state, or if the controller cannot check that.
 
-    The check needs a readable state directory and valid expected heads. Neither case stops the recovery of a key.
+    The check needs a readable state directory and valid expected heads.
     """
     try:
         rollback = find_rollback(vault)
     except (StateError, OptionError) as error:
         return [Message("rollback-not-checked", error.cause, error.remedy, place=vault.address)]
     return [Message("vault-rolled-back", rollback.cause, rollback.remedy, place=vault.address)] if rollback else []
+
+
+def list_doubts_of_recovery(vault: Vault) -> list[Message]:
+    """Return the doubts as advice. A recovered key is verified by its ID, so it is right whatever the vault lacks."""
+    return [
+        Message("recovery-from-older-vault", doubt.cause, doubt.remedy) if doubt.id == "vault-rolled-back" else doubt
+        for doubt in list_doubts(vault)
+    ]
 
 
 def require_current(vault: Vault, expected: Collection[Head] = (), outcome: str = "nothing was destroyed") -> None:

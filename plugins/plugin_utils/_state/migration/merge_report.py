@@ -13,6 +13,7 @@ from ....module_utils._base.formats.names import escape_controls, join_first
 from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._protocol.vault_merge import OmittedRow, RestoredRow
+from ..ledger import standing
 from ..ledger.commands import format_assignment, format_option
 from ..ledger.merge import Plan
 from ..ledger.merging.diverged_orders import DivergedOrders
@@ -20,6 +21,7 @@ from ..ledger.merging.outcomes import Reason
 from ..ledger.merging.trust import Origin
 from ..log import acceptances
 from ..vault import carried
+from ..vault.contract import Vault
 
 #: The number of objects that a message names. The result names all.
 _MAX_NAMED = 5
@@ -88,9 +90,20 @@ def describe_omissions(plan: Plan, origin: Origin) -> Iterator[Message]:
     yield from _describe_statements(plan)
     yield from _describe_archives(plan)
     if unknown := plan.list_omitted(Reason.UNKNOWN):
-        yield Message("unknown-objects-not-merged", f"this release cannot merge {_name(unknown)}")
+        remedy = offer("Keep the copy, and merge it with the release that wrote it", "correct")
+        yield Message("merge-leaves-keys-out", f"this release cannot merge {_name(unknown)}", remedy)
     if untrusted := plan.list_omitted(Reason.UNTRUSTED):
         yield _explain_distrust(untrusted, plan.incidents, origin)
+
+
+def describe_signing_keys(plan: Plan, vault: Vault) -> Iterator[Message]:
+    """Yield a message for each of the vault's signing keys that the copy has archived, until that key is banned."""
+    key_ids = {path.split("/")[1] for path in _select(plan, Reason.SIGNING_KEY, paths.RECORDS)}
+    for key_id in sorted(key_ids.difference(standing.find_banned(vault, key_ids))):
+        cause = f"ALARM: the copy has an archive of the registered signing key {key_id}, which was not restored"
+        text = f"Run compromise with {format_assignment('keyops_compromised_keys', key_id)} and keyops_reason"
+        remedy = offer(text, "run", playbook="compromise", keyops_compromised_keys=key_id, keyops_reason="REASON")
+        yield Message("copy-has-signing-keys", cause, remedy, key_id=key_id)
 
 
 def describe_orders(people: Iterable[DivergedOrders]) -> Iterator[Message]:
@@ -151,19 +164,17 @@ def _describe_archives(plan: Plan) -> Iterator[Message]:
         )
     if deposited := _select(plan, Reason.DEPOSIT, paths.RECORDS):
         yield Message(
-            "deposited-revisions-not-merged",
+            "merge-leaves-keys-out",
             f"{len(deposited)} revision(s) are only in the deposit, which has the shares of only one group: "
             f"{_name(deposited)}",
+            "Keep the deposit, and " + offer("run the playbook archive", "run", playbook="archive"),
         )
-    if signing := _select(plan, Reason.SIGNING_KEY, paths.RECORDS):
-        cause = f"ALARM: the copy has archives of registered signing keys, which were not restored: {_name(signing)}"
-        yield Message("copy-has-signing-keys", cause)
     if revived := plan.list_omitted(Reason.REVIVED):
         yield Message(
             "destruction-not-merged",
             f"{len(revived)} sealed key(s) or share(s) are destroyed in the copy, but are in the vault, such as "
             f"{revived[0]}. A merge destroys nothing",
-            Remedy("repeat the decisions, with the playbooks decide and agents"),
+            offer("repeat the decisions, with the playbooks decide and agents", "investigate"),
         )
 
 

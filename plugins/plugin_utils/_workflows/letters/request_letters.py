@@ -8,7 +8,7 @@
 - Letters and replies about anything else are left as they are.
 - On a vault server, this needs only the rights of the duty restorer. That duty reads no shares and creates no
   approvals, so it handles no files there.
-- A problem with letters never fails a request or a recovery: it is reported, and ``agents`` remains the remedy.
+- A problem with letters never stops a request or a recovery: it is reported, and ``agents`` remains the remedy.
 """
 
 from __future__ import annotations
@@ -88,7 +88,9 @@ class RequestLetters:
             rows, changed = outbox.Outbox(self.vault, self.directory, self.check_mode).add(due_letters)
         except (FileError, VaultError) as error:
             cause = f"the letters were not written: {error.cause}"
-            messages.report(Message("letters-not-written", cause, error.remedy, place=self.directory or ""))
+            correct = error.remedy or offer("Correct that", "correct")
+            write = correct + ", and then " + offer("run the playbook agents", "run", playbook="agents")
+            messages.report(Message("letters-not-written", cause, write, place=self.directory or ""))
             return Dispatch(lines=[remedy])
 
         if not rows:

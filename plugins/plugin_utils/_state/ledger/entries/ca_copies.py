@@ -93,7 +93,7 @@ def read(vault: Vault | None, host: str | None, key: str) -> CaCopy | None:
 
 
 def record(vault: Vault | None, copy: CaCopy) -> None:
-    """Store a copy if it has changed. Warn if that fails."""
+    """Store a copy if it has changed. Report a failure."""
     if vault is None or isinstance(vault, EmptyVault):
         return
     name = f"{copy.host}:{copy.key}"
@@ -108,7 +108,7 @@ def record(vault: Vault | None, copy: CaCopy) -> None:
         journal.update(vault, paths.observed_ca, _JOURNAL, revise)
     except VaultError as error:
         cause = f"the vault's copy of the CA {copy.path} is out of date until {ROTATE.playbook} reaches it"
-        messages.report(Message("ca-copy-not-recorded", f"{cause}: {error.cause}", error.remedy, place=copy.path))
+        messages.report(Message("vault-not-updated", f"{cause}: {error.cause}", error.remedy, place=copy.path))
 
 
 def parse(members: dict[str, Any]) -> CaCopy:

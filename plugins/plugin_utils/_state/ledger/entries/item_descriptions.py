@@ -124,8 +124,8 @@ def update(vault: Vault, host: str, change: Callable[[Descriptions], None]) -> N
     journal.update(vault, paths.item_descriptions, digest, revise)
 
 
-def update_or_advise(vault: Vault | None, host: str, change: Callable[[Descriptions], None]) -> None:
-    """Do as ``update`` does, if there is a vault. A failure is only advice, because the next run makes up for it."""
+def update_or_report(vault: Vault | None, host: str, change: Callable[[Descriptions], None]) -> None:
+    """Do as ``update`` does, if there is a vault. A failure is reported, and stops no other work."""
     if vault is None or isinstance(vault, EmptyVault):
         return
     try:
@@ -140,7 +140,7 @@ def update_or_advise(vault: Vault | None, host: str, change: Callable[[Descripti
 
 def _report_failure(host: str, error: VaultError) -> None:
     cause = f"the vault's description of the items of {host} may be out of date: {error.cause}"
-    messages.report(Message("items-not-described", cause, error.remedy))
+    messages.report(Message("vault-not-updated", cause, error.remedy))
 
 
 def record_removed(vault: Vault | None, host: str, removed: Iterable[str]) -> None:
@@ -152,7 +152,7 @@ def record_removed(vault: Vault | None, host: str, removed: Iterable[str]) -> No
             descriptions.pop(name, None)
 
     if names:
-        update_or_advise(vault, host, change)
+        update_or_report(vault, host, change)
 
 
 def record(vault: Vault, host: str, descriptions: Iterable[Description]) -> None:

@@ -37,13 +37,13 @@ def read_all(vault: Vault, ca_ids: Iterable[str]) -> dict[str, CaDates]:
 
 
 def record(vault: Vault | None, reported: object) -> None:
-    """Store the dates that a CA has reported, if they have changed. Warn if that fails."""
+    """Store the dates that a CA has reported, if they have changed. Report a failure."""
     if vault is None or isinstance(vault, EmptyVault) or reported is None:
         return
     dates = _parse(reported)
     if dates is None:
         cause = "the status may be out of date for a CA, which has reported malformed dates"
-        messages.report(Message("ca-dates-not-recorded", cause))
+        messages.report(Message("vault-not-updated", cause))
         return
 
     def revise(table: journal.Table) -> journal.Entries:
@@ -58,7 +58,7 @@ def record(vault: Vault | None, reported: object) -> None:
         journal.update(vault, paths.observed_ca, _hash(dates["id"]), revise)
     except VaultError as error:
         cause = f"the status may be out of date for a CA until {ROTATE.playbook} records its dates: {error.cause}"
-        messages.report(Message("ca-dates-not-recorded", cause, error.remedy))
+        messages.report(Message("vault-not-updated", cause, error.remedy))
 
 
 def _hash(ca_id: str) -> str:

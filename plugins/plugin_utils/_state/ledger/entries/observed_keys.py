@@ -224,7 +224,7 @@ def _date_missing_keys(vault: Vault, keys: ObservedKeys) -> None:
 
 def _report_failure(host: str, error: VaultError) -> None:
     cause = f"the status may be out of date for {host} until {ROTATE.playbook} records its certificates: {error.cause}"
-    messages.report(Message("certificates-not-recorded", cause, error.remedy))
+    messages.report(Message("vault-not-updated", cause, error.remedy))
 
 
 def respell(keys: ObservedKeys, declared: Iterable[str]) -> None:

@@ -70,7 +70,7 @@ def read(vault: Vault, hosts: Iterable[str]) -> list[OpenRequest]:
 
 
 def record(vault: Vault | None, host: str, findings: Sequence[Finding]) -> None:
-    """Store what a run has found. Warn if that fails, because the host must still get its own note."""
+    """Store what a run has found. Only report a failure, because the host must still get its own note."""
     if not findings or vault is None or isinstance(vault, EmptyVault):
         return
     certificates = {finding.certificate for finding in findings}
@@ -92,7 +92,7 @@ def record(vault: Vault | None, host: str, findings: Sequence[Finding]) -> None:
         journal.update(vault, paths.open_requests, notes.hash_host(host), revise)
     except VaultError as error:
         cause = f"the vault's list of the requests that CAs hold for {host} may be out of date: {error.cause}"
-        messages.report(Message("held-requests-not-recorded", cause, error.remedy))
+        messages.report(Message("vault-not-updated", cause, error.remedy))
 
 
 def remove(vault: Vault, request: OpenRequest) -> None:

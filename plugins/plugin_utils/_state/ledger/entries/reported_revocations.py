@@ -40,7 +40,7 @@ def find(vault: Vault, digests: Iterable[str]) -> set[str]:
 
 
 def record(vault: Vault | None, digests: Collection[str]) -> None:
-    """Note that these certificates are revoked. Warn if that fails, since they are revoked anyway."""
+    """Note that these certificates are revoked. Only report a failure, since they are revoked anyway."""
     if not digests or vault is None or isinstance(vault, EmptyVault):
         return
     try:
@@ -119,7 +119,7 @@ def _report_failure(digests: Collection[str], error: VaultError) -> None:
         f"the status and the audit may not show that {len(digests)} certificate(s) are revoked, and a CA that loses "
         f"its records would forget it: {error.cause}"
     )
-    messages.report(Message("revocation-not-recorded", cause, error.remedy))
+    messages.report(Message("vault-not-updated", cause, error.remedy))
 
 
 def list_digests(rows: Iterable[RevocationRow]) -> list[str]:

@@ -132,7 +132,7 @@ class OpenBaoVault(Vault):
                 f"the vault was restored or replaced during this run: its log lacks event "
                 f"{self.evidence.vanished_event}, so archives may be missing too"
             )
-            found.append(Message("vault-restored-during-run", cause, place=self.address))
+            found.append(Message("vault-rolled-back", cause, place=self.address))
         return found
 
     def report_expiring_credential(self) -> None:

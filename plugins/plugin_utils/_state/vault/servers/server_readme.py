@@ -18,7 +18,7 @@ from .....module_utils._base import messages
 from .....module_utils._base.errors import VaultError
 from .....module_utils._base.formats import canonical
 from .....module_utils._base.messages import Message
-from .....module_utils._base.remedies import Remedy
+from .....module_utils._base.remedies import offer
 from .....module_utils._protocol.common import Diff
 from .....module_utils._protocol.vault_settings import Row
 from .. import readme
@@ -38,7 +38,7 @@ def update_readme(server: Server, check_mode: bool) -> ReadmeOutcome:
     """Store the instructions for recovering keys without this software on a vault server, if missing or outdated.
 
     They are the key-value secret README. Return the result entry and the diff for the task. A lack of permission is
-    only a warning.
+    a problem, which stops no other setting.
 
     Raises:
         VaultError: The server refuses for a reason other than the credential's permissions.
@@ -85,12 +85,12 @@ def _hash_pages(pages: Mapping[str, Any]) -> dict[str, str]:
 
 
 def _skip_forbidden(path: str) -> ReadmeOutcome:
-    """Warn that the credential may not store the key recovery instructions at ``path``, and return an empty result."""
+    """Report that the credential may not store the recovery instructions at ``path``, and return an empty result."""
     cause = (
         f"readme: this credential may not write {path}, so the vault does not tell how to open its keys without this "
         "software"
     )
-    remedy = Remedy(f'add to its policy: path "{path}" {{ capabilities = ["create", "read", "update"] }}')
+    remedy = offer(f'add to its policy: path "{path}" {{ capabilities = ["create", "read", "update"] }}', "correct")
     messages.report(Message("vault-readme-not-written", cause, remedy, place=path))
     return ReadmeOutcome()
 

@@ -13,7 +13,7 @@ from types import SimpleNamespace
 import pytest
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.asymmetric import mlkem
-from plays import story
+from plays import problem_ends, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     KeyUnreadable,
@@ -32,6 +32,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.a
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive import confirmed_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.audit import vault_facts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
+
+ML_KEM_768 = mlkem.MLKEM768PrivateKey
 
 
 @pytest.fixture(name="scene")
@@ -115,17 +117,20 @@ def _old_library(scene, monkeypatch):
 
 
 @pytest.mark.usefixtures("old_library")
-def test_an_old_library_stores_without_the_layer_and_says_so(scene):
+def test_an_old_library_stores_without_the_layer_and_fails_the_run(scene, monkeypatch):
     host = scene.machine("mail1")
     scene.generate(host)
     required = {"usages": {"key_agreement": {"post_quantum_layer": "required"}}}
     with pytest.raises(PolicyRefused, match="without their post-quantum layer"):
         scene.archive(host, policy=required)
-    result = scene.archive(host)
-    assert "2 agent(s) are stored without their post-quantum layer" in " ".join(result["warnings"])
-    assert "which the controller adds" in " ".join(result["warnings"])
-    with read_vault(scene) as vault:
-        assert len(vault.list("shares/")) == 3
+
+    def upgrade(_problem):
+        with read_vault(scene) as vault:
+            assert len(vault.list("shares/")) == 3
+        monkeypatch.setattr(mlkem, "MLKEM768PrivateKey", ML_KEM_768)
+
+    run = problem_ends.call(lambda: scene.archive(host))
+    problem_ends.check("post-quantum-layer-missing", run, "cryptography", upgrade)
 
 
 def test_a_request_from_an_old_library_says_what_the_agents_will_release(scene, request):

@@ -6,10 +6,12 @@
 
 from __future__ import annotations
 
+import contextlib
 from pathlib import Path
 from unittest import mock
 
 import pytest
+from plays import problem_ends
 from rotation.removal_site import Site, advance_clock
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FileError
@@ -46,13 +48,13 @@ def test_only_an_expired_request_is_removed(site, monkeypatch, module):
     assert not has_request(site)
 
 
-def test_a_request_that_cannot_be_removed_is_a_problem(site, monkeypatch, reported):
-    advance_clock(monkeypatch, TWO_DAYS)
-    with mock.patch.object(pending_requests, "remove", side_effect=FileError("Permission denied")):
+def test_a_request_that_cannot_be_removed_is_a_problem(site, monkeypatch):
+    def archive():
         assert site.archive()["results"][0]["state"] == "archived"
-    assert "expired-request-not-removed" in [message.id for message in reported]
 
-    reported.clear()
-    site.archive()
+    advance_clock(monkeypatch, TWO_DAYS)
+    with contextlib.ExitStack() as denial:
+        denial.enter_context(mock.patch.object(pending_requests, "remove", side_effect=FileError("Permission denied")))
+        run = problem_ends.call(archive)
+        problem_ends.check("expired-request-not-removed", run, "read and write", lambda _problem: denial.close())
     assert not has_request(site)
-    assert "expired-request-not-removed" not in [message.id for message in reported]

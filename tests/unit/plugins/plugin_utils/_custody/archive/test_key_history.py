@@ -265,14 +265,14 @@ def forged_record(stolen: bytes, attacker: story.Machine, scene: story.Scene) ->
     return other, record.dump(replace(own, key_id=other, public_key=public_key, key_owner=OWNER))
 
 
-def test_a_frozen_key_is_left_out_and_told(history: History) -> None:
+def test_a_frozen_key_is_left_out_and_told(history: History, reported: list) -> None:
     host = history.scene.machine("recovery")
     frozen, *others = sorted(history.content)
     with history.vault() as vault:
         freezes.freeze(vault, frozen, "it signed")
     asked = history.ask(host)
     assert {row["key_id"] for row in asked["results"]} == set(others)
-    assert any(frozen in text for text in asked["warnings"])
+    assert [message.key_id for message in reported if message.id == "frozen-key-not-requested"] == [frozen]
     with history.vault() as vault:
         for key_id in others:
             freezes.freeze(vault, key_id, "it signed")

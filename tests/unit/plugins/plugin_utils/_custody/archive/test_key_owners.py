@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 import pytest
-from plays import story
+from plays import problem_ends, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import ObjectNotFound, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths
@@ -16,8 +16,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration.requested_keys import (
     group_by_owner,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import freeze_standing, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import (
+    freezes,
     notes,
     person_names,
     person_notes,
@@ -100,9 +101,44 @@ def test_a_request_for_an_address_points_to_the_stations_keys(scene, station):
     with pytest.raises(ObjectNotFound, match=remedy):
         request_all(scene, station, ALICE)
     new = add_key(scene, station, "new", ALICE, key_owner=ALICE)
-    key_ids, result = request_all(scene, station, ALICE)
-    assert key_ids == [new]
-    assert remedy in " ".join(result["warnings"])
+    assert request_all(scene, station, ALICE)[0] == [new]
+
+    station.run("recovery_request", key_owner="station", reason="an earlier case", **scene.requester(station))
+    run = problem_ends.call(lambda: request_all(scene, station, ALICE))
+    problem_ends.check(
+        "request-is-incomplete", run, remedy, lambda _problem: request_all(scene, station, "station", email=ALICE)
+    )
+
+
+def test_a_request_fails_for_a_frozen_key_until_it_is_unfrozen(scene, station):
+    frozen, other = (add_key(scene, station, name, ALICE, key_owner=ALICE) for name in ("old", "new"))
+    vault = open_scene_vault(scene)
+    freezes.freeze(vault, frozen, "it signed")
+    assert request_all(scene, station, ALICE)[0] == [other]
+
+    def unfreeze(_problem):
+        freeze_id = freeze_standing.find_frozen(vault, [frozen])[frozen].freeze_id
+        for agent in scene.agents[:2]:
+            agent.lift(scene.vault_path, frozen, freeze_id)
+
+    run = problem_ends.call(lambda: request_all(scene, station, ALICE))
+    problem_ends.check("frozen-key-not-requested", run, f"keyops_unfreeze={frozen}", unfreeze)
+
+
+def test_a_request_without_letters_is_stored_and_fails_until_they_are_written(scene, station):
+    add_key(scene, station, "alice", ALICE, key_owner=ALICE)
+    directory = station.folder / "letters"
+    directory.mkdir(mode=0o700)
+    (directory / "outbox").write_text("not a directory")
+    options = {"letters": True, "letters_dir": str(directory)}
+
+    def write_letters(_problem):
+        (directory / "outbox").unlink()
+        station.run("recovery_agents", recovery_groups=scene.groups(), letters_dir=str(directory))
+        assert list(directory.glob("outbox/*approve*"))
+
+    run = problem_ends.call(lambda: request_all(scene, station, ALICE, **options))
+    problem_ends.check("letters-not-written", run, "run the playbook agents", write_letters)
 
 
 def test_the_remedy_of_a_hold_for_an_address_selects_only_its_keys(scene, station):
@@ -131,21 +167,24 @@ def hold(station, key_owner):
     return {row["key_id"] for row in result["results"]}, " ".join(result.get("warnings", []))
 
 
-def test_keys_with_the_owners_other_address_are_named_with_a_remedy(scene, station, reported):
+def test_keys_with_the_owners_other_address_are_named_with_a_remedy(scene, station):
     old = add_key(scene, station, "old", MAIDEN, key_owner=MAIDEN)
     new = add_key(scene, station, "new", f"{ALICE},email:{MAIDEN}", key_owner=ALICE)
 
-    key_ids, result = request_all(scene, station, ALICE)
-    (warning,) = result["warnings"]
-    assert key_ids == [new] and old in warning
-    assert f"-e keyops_key_owner={MAIDEN} -e keyops_request_email={MAIDEN}" in warning
+    assert request_all(scene, station, ALICE)[0] == [new]
+    problem_ends.check(
+        "request-is-incomplete",
+        problem_ends.call(lambda: request_all(scene, station, ALICE)),
+        f"-e keyops_key_owner={MAIDEN} -e keyops_request_email={MAIDEN}",
+        lambda _problem: request_all(scene, station, MAIDEN, email=MAIDEN),
+    )
     assert hold(station, ALICE)[0] == {new}
-    (problem,) = [message for message in reported if message.id == "hold-is-incomplete"]
-    assert problem.remedy.text.endswith(f"keyops_decision_keys={old}")
-
-    reported.clear()
-    station.run("key_hold", keys=[old], reason="lawsuit")
-    assert hold(station, ALICE) == ({new}, "") and not reported
+    problem_ends.check(
+        "hold-is-incomplete",
+        problem_ends.call(lambda: hold(station, ALICE)),
+        f"keyops_decision_keys={old}",
+        lambda _problem: station.run("key_hold", keys=[old], reason="lawsuit"),
+    )
 
 
 def test_an_address_that_only_one_person_has_had_means_their_id(scene, station):
@@ -204,8 +243,15 @@ def test_a_history_includes_the_former_owners_until_the_list_is_corrected(scene,
     list_person(scene, "E1", ALICE, former_owners=("maiden",))
 
     assert hold(station, ALICE) == ({imported, new}, "")
-    key_ids, result = request_all(scene, station, ALICE)
-    assert key_ids == [new] and "-e keyops_key_owner=Maiden" in result["warnings"][0]
+    assert request_all(scene, station, ALICE)[0] == [new]
+    as_in_role = problem_ends.call(lambda: request_all(scene, station, ALICE, _requested_owners=["E1", "Maiden"]))
+    assert as_in_role({}).succeeded
+    problem_ends.check(
+        "request-is-incomplete",
+        problem_ends.call(lambda: request_all(scene, station, ALICE)),
+        "-e keyops_key_owner=Maiden",
+        lambda _problem: request_all(scene, station, "Maiden"),
+    )
     planned = station.run("lost_key_info", keys=[], key_owner="E1", selection={"all": True})
     assert planned["requests_to_create"] == [{"key_owner": "E1"}, {"key_owner": "Maiden"}]
 
@@ -214,13 +260,14 @@ def test_a_history_includes_the_former_owners_until_the_list_is_corrected(scene,
 
 
 @pytest.mark.parametrize("other", [Person("shared"), Person("E2", former_owners=("shared",))], ids=["ID", "former"])
-def test_a_former_owner_that_another_person_has_too_is_only_named(scene, station, other):
+def test_a_former_owner_that_another_person_has_too_is_a_problem(scene, station, other):
     add_key(scene, station, "old", BOB, key_owner="shared")
     new = add_key(scene, station, "new", ALICE, key_owner="E1")
     person_notes.add(open_scene_vault(scene), [Person("E1", former_owners=("shared",)), other])
 
-    held, warning = hold(station, "E1")
-    assert held == {new} and "'shared' are not covered" in warning
+    assert hold(station, "E1")[0] == {new}
+    run = problem_ends.call(lambda: hold(station, "E1"))
+    problem_ends.check("former-owner-of-two-people", run, "former_owners", lambda _problem: list_person(scene, "E1"))
 
 
 def test_a_person_leaves_by_address_with_their_former_owners_and_returns(scene, station):

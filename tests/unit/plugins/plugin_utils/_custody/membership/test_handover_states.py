@@ -11,7 +11,7 @@ import contextlib
 import pytest
 from agents import lost_quorum
 from agents.lost_quorum import Firm, Officer, join_lines
-from plays import story
+from plays import problem_ends, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
@@ -103,20 +103,24 @@ def test_a_decline_is_reported_also_for_a_key_from_the_time_of_the_pending_hando
     firm.archive("mail2")
     officer.reply(pending, "--decline", "wrong code")
     officer.run()
-    result = firm.scene.archive(firm.scene.machine("mail2"), key_owner="owner", recovery_groups=firm.groups())
-    assert "'dora' already has shares" in join_lines(result["warnings"])
+    host = firm.scene.machine("mail2")
+
+    def answer_again(_problem):
+        officer.reply(pending)
+        officer.finish()
+
+    run = problem_ends.call(lambda: firm.scene.archive(host, key_owner="owner", recovery_groups=firm.groups()))
+    problem_ends.check("declined-agent-has-shares", run, "have the letter answered again", answer_again)
 
 
-def test_a_pending_change_is_a_problem_while_the_remaining_agents_are_no_quorum(firm, officer, pending, reported):
+def test_a_pending_change_is_a_problem_while_the_remaining_agents_are_no_quorum(firm, officer, pending):
     firm.replace("office", "ben", "emil")
     officer.run()
     assert not archive(firm)["changed"]
-    assert reported.pop().id == "group-change-without-quorum"
 
-    officer.finish()
-    reported.clear()
-    assert not archive(firm)["changed"]
-    assert not [message for message in reported if message.id.startswith("group-change")]
+    run = problem_ends.call(lambda: archive(firm))
+    problem_ends.check("group-change-without-quorum", run, "Collect the agents' replies", lambda _: officer.finish())
+    assert_archived_quietly(firm)
 
 
 def test_a_damaged_archive_is_replaced_while_the_handover_is_pending(firm, pending):

@@ -13,7 +13,7 @@ import pytest
 from ansible.parsing.dataloader import DataLoader
 from ansible.template import Templar
 from issuers.authorities import authority, create_csr, signed_by_openssl
-from plays import story
+from plays import problem_ends, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FileError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical
@@ -198,11 +198,11 @@ def test_the_file_next_to_the_key_replaces_no_other(lost_key: LostKey) -> None:
     for path in taken:
         path.write_text("other content")
 
-    assert "recovered without its certificate" in " ".join(lost_key.recover()["warnings"])
-    assert (lost_key.host.folder / "mail.key").exists() and taken[1].read_text() == "other content"
+    def move_away(_problem: object) -> None:
+        assert (lost_key.host.folder / "mail.key").exists() and taken[1].read_text() == "other content"
+        taken[1].unlink()
 
-    taken[1].unlink()
-    assert lost_key.recover()["changed"]
+    problem_ends.check("certificate-not-restored", problem_ends.call(lost_key.recover), "Correct the file", move_away)
     assert lost_key.read(taken[1].name) == lost_key.chain and taken[0].read_text() == "other content"
 
 
@@ -215,7 +215,8 @@ def test_a_failure_to_write_that_file_does_not_fail_the_key(lost_key: LostKey, m
         return write_new(files)
 
     monkeypatch.setattr(safe_files, "write_new", fail_for_certificate)
-    assert "the disk is full" in " ".join(lost_key.recover()["warnings"])
+    (problem,) = problem_ends.call(lost_key.recover)({}).problems
+    assert "the disk is full" in problem.text
     assert (lost_key.host.folder / "mail.key").exists()
 
 

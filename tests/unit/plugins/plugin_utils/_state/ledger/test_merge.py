@@ -12,6 +12,7 @@ import pytest
 from agents import company
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from faults.durable_steps import run_until_step
+from plays import problem_ends
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths
@@ -61,6 +62,7 @@ class BackedUpVault:
         for name in ("ben", "carl"):
             self.company.people[name].decide(self.path, decision_id)
         self.company.controller.run("key_destruction", decision_id=decision_id)
+        return decision_id
 
     def read_staleness(self):
         return self.company.read_status()["status"]["stale"]
@@ -235,9 +237,47 @@ def test_a_key_that_the_vault_has_since_registered_is_not_archived(site):
     site.roll_back()
     with site.open() as vault:
         vault.create({paths.signing_key(key_id): b"any object counts"})
-    merged = site.merge()
-    assert ("sealed_key", "signing_key") in list_named(merged) and merged["warnings"][0].startswith("ALARM")
+    assert ("sealed_key", "signing_key") in list_named(site.merge())
     assert paths.record(key_id, 1) not in read_objects(site.path)
+
+    def report_theft(_problem):
+        site.company.controller.run("key_compromise", key_ids=[key_id], reason="it was archived")
+
+    problem_ends.check("copy-has-signing-keys", problem_ends.call(site.merge), "Run compromise", report_theft)
+
+
+def test_a_merge_fails_until_a_destruction_is_repeated(site):
+    decision_id = site.destroy(site.key_id)
+    site.roll_back()
+    assert f"decide again with the decision {decision_id}" in problem_ends.call(site.merge)({}).problems[-1].text
+
+    def decide(_problem):
+        site.company.controller.run("key_destruction", decision_id=decision_id)
+
+    problem_ends.check("destruction-not-merged", problem_ends.call(site.merge), "repeat the decisions", decide)
+
+
+def test_a_merge_of_an_older_copy_fails_until_the_newer_one_is_given(site):
+    site.company.archive("second")
+    site.roll_back()
+    options = {"copy": str(site.backup), "accept_rollback": "disk failure", "check_mode": True}
+
+    def use_newer(_problem):
+        options.update(copy=str(site.newer), check_mode=False)
+
+    problem_ends.check("incomplete-vault-copy", problem_ends.call(lambda: site.run(**options)), "newer copy", use_newer)
+
+
+def test_a_merge_of_an_untrusted_copy_fails_until_the_operator_vouches_for_it(site):
+    site.company.archive("second")
+    site.roll_back()
+    site.run(accept_rollback="disk failure")
+    options = {"copy": str(site.newer)}
+
+    run = problem_ends.call(lambda: site.run(**options))
+    problem_ends.check(
+        "merge-leaves-keys-out", run, "keyops_accept_rollback", lambda _problem: options.update(accept_rollback="found")
+    )
 
 
 def test_a_restored_registration_freezes_the_archive_of_its_key(site):

@@ -9,6 +9,7 @@ from __future__ import annotations
 import types
 
 import pytest
+from plays import problem_ends
 
 from ansible_collections.keyops.lifecycle.plugins.action.vault_settings import ActionModule
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
@@ -296,6 +297,12 @@ def test_an_administrator_who_may_not_write_the_pages_is_told_how(method, report
     assert not result["changed"] and f'path "{README}"' in reported[0].remedy.text
     with pytest.raises(VaultError):
         run(FakeServer(**{method: (500, {})}), readme=True)
+
+
+def test_the_run_fails_until_the_administrator_may_write_the_pages():
+    servers = [FakeServer(post=(403, {}))]
+    configure = problem_ends.call(lambda: run(servers[-1], readme=True))
+    problem_ends.check("vault-readme-not-written", configure, README, lambda _problem: servers.append(EngineServer()))
 
 
 def test_secret_fields_are_written_and_never_shown():
