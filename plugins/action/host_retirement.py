@@ -75,4 +75,4 @@ class ActionModule(LifecycleAction):
         if not key_lists.has_keys(variables):
             return []
         keys = key_lists.evaluate_all(self._templar, variables)
-        return None if keys is None else declarations.read_leniently(keys)
+        return None if keys is None else declarations.omit_unmanaged(declarations.read_leniently(keys))

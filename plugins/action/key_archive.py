@@ -11,7 +11,7 @@ from typing import Any
 from ..module_utils._base.errors import OptionError
 from ..module_utils._protocol.common import ErrorRow, TaskResult
 from ..modules.key_archive import ARGUMENT_SPEC
-from ..plugin_utils._ansible import expected_heads, guards
+from ..plugin_utils._ansible import expected_heads, guards, late_warnings, unreadable_lists
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.failures import Failure
 from ..plugin_utils._ansible.host_reply import HostFailed
@@ -20,6 +20,9 @@ from ..plugin_utils._ansible.variable_scope import VariableScope
 from ..plugin_utils._custody.archive.vault_guard import VaultGuard
 from ..plugin_utils._lifecycle.operations import undeclared_warnings
 from ..plugin_utils._tasks.key_archive import run
+
+# Ansible's main process loads an action before it forks the task's workers, which run no exit handler.
+late_warnings.display_at_exit()
 
 
 class ActionModule(LifecycleAction):
@@ -89,6 +92,8 @@ class ActionModule(LifecycleAction):
         scope = VariableScope(self._templar, self._variables)
         declared = declarations.read(scope.read_items("__keyops_keys", declarations.SELECTING_OPTIONS))
         coverages = [item.coverage for item in declared]
+        listed = declarations.read(unreadable_lists.list_passed_over(self._templar, self._variables))
+        late_warnings.note_declared(task.host, [*declared, *listed])
         try:
             result = run(task, key_locations.list_signing_files(declared), coverages)
         except HostFailed as error:

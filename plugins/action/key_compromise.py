@@ -79,7 +79,7 @@ class ActionModule(LifecycleAction):
             try:
                 scope = key_lists.open_scope(self._templar, variables)
                 items = declarations.read(scope.read_items("keyops_keys", declared_owners.OPTIONS))
-                owned += declared_owners.read(host, items, scope.read("keyops_key_owner"))
+                owned += declared_owners.read(host, declarations.omit_unmanaged(items), scope.read("keyops_key_owner"))
             except OptionError as error:
                 if task.uses_other_vault(host):  # its mistake must not stop this vault's revocations
                     owned.append(declared_owners.OwnedItem(host, location="", owner=host))

@@ -58,8 +58,8 @@ def add(host: str, caller: str, declared: Sequence[Declaration], default_issuer:
 
 
 def _list_paths(item: Declaration) -> list[str]:
-    """Return the locations of an item's key, certificate and CSR. An absent item claims only that of its key."""
-    files = [] if item.is_absent else [item.certificate, item.request.get("path")]
+    """Return the locations of an item's key, certificate and CSR. Only a present item claims the last two."""
+    files = [item.certificate, item.request.get("path")] if item.is_present else []
     return [item.location.identity, *(os.path.normpath(str(file)) for file in files if file)]
 
 

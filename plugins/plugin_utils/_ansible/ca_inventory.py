@@ -19,7 +19,7 @@ from typing import Any
 from ...module_utils._base.errors import OptionError
 from ...module_utils._base.formats import canonical
 from ...module_utils._base.locations.location import KeyLocation
-from .._items import typed
+from .._items import key_schema, typed
 from .._items.declarations import Declaration
 from . import controller_paths, named_hosts, run_logins, run_notes, unreadable_lists
 from .ansible_internals import iterate_host_variables
@@ -164,7 +164,7 @@ class CaInventory:
         if default:
             yield default
         for position, item in enumerate(_read_items(scope, _KEYS)):
-            if str(scope.expand(item.get("state"), "keyops_keys")).lower() == "absent":
+            if not key_schema.is_present(scope.expand(item.get("state"), "keyops_keys")):
                 continue
             issuer = self._read_issuer(scope, host, position, item) if "issuer" in item else default
             if issuer:

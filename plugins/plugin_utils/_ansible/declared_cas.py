@@ -18,6 +18,7 @@ from ...module_utils._base.formats import canonical
 from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._base.playbook_names import choose
 from ...module_utils._base.remedies import offer
+from .._items import key_schema
 from . import key_lists, named_hosts, run_logins, run_notes, unreadable_lists
 from .ansible_internals import iterate_host_variables, read_host_variables
 from .variable_scope import VariableScope
@@ -246,7 +247,7 @@ def _declares_ca(item: Mapping[str, object], key: str) -> bool:
 
 def _declares_key(item: Mapping[str, object], key: str) -> bool:
     """Return whether an unvalidated item declares that a key exists whose location has this identity."""
-    if str(item.get("state")).lower() == "absent":
+    if not key_schema.is_present(item.get("state")):
         return False
     return KeyLocation.parse(str(item.get("key"))).identity == key
 

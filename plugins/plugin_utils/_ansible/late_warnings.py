@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Hold back the warnings of apply that another call may make untrue, and display the rest when the run ends.
+"""Hold back the warnings and problems that another call may make untrue, and display the rest when the run ends.
 
 A call of apply has only its own items, and cannot know whether another call follows. A key that it finds due and
 undeclared may be renewed by the next role. No task of the role runs after the play's last call, and a handler would
@@ -51,21 +51,30 @@ def has_partial_list() -> bool:
 
 
 def report_undeclared(host: str, location: str, subject: str, message: Message) -> None:
-    """Report a message about a key or disk that the task does not declare. Hold it back if another call may.
+    """Report advice about a key or disk that the task does not declare. Hold it back if another call may.
 
     Of the messages for one location and ``subject``, only one is displayed.
     """
-    if not has_partial_list():
+    if has_partial_list():
+        hold_undeclared(host, location, subject, message)
+    else:
         messages.report(message)
-    elif not messages.is_accepted(message):
-        run_notes.add(_name_warnings(host), json.dumps([location, subject, message.dump()]))
+
+
+def hold_undeclared(host: str, location: str, subject: str, message: Message, unless_noted: str = _NEVER_NOTED) -> None:
+    """Report such a message when the run ends, unless any call of a role has declared the key by then.
+
+    Every problem is reported in this way. A note under the topic ``unless_noted`` withdraws it too.
+    """
+    if not messages.is_accepted(message):
+        run_notes.add(_name_warnings(host), json.dumps([location, subject, message.dump(), unless_noted]))
         run_notes.add(_HOSTS, host)
 
 
-def report_unless_noted(topic: str, message: Message) -> None:
+def report_unless_noted(topic: str, message: Message, host: str = "") -> None:
     """Report a message when the run ends, unless any task has added a note under this topic (run_notes.py)."""
     if not messages.is_accepted(message):
-        run_notes.add(_UNLESS_NOTED, json.dumps([topic, message.dump()]))
+        run_notes.add(_UNLESS_NOTED, json.dumps([topic, message.dump(), host]))
 
 
 def report_at_end(message: Message) -> None:
@@ -83,11 +92,6 @@ def report_in_summary(host: str, message: Message) -> None:
 def list_for_summary() -> list[str]:
     """Return a line for each advice that the summary repeats."""
     return sorted(run_notes.read(_SUMMARY))
-
-
-def has_warnings(host: str) -> bool:
-    """Return whether a warning of one of a host's keys or disks is held back."""
-    return host in run_notes.read(_HOSTS)
 
 
 def note_declared(host: str, declared: Iterable[Declaration], devices: Iterable[str] = ()) -> None:
@@ -110,12 +114,13 @@ def display_at_exit() -> None:
 
 def display(warn: Callable[[str], None]) -> None:
     """Display the advice that no call has withdrawn, and note such problems for the run's end."""
-    of_run = [_LOST_NOTES] if run_logins.get_memory().has_lost_note else []
-    for topic, row in map(json.loads, sorted(run_notes.read(_UNLESS_NOTED))):
-        if not run_notes.read(topic):
-            of_run.append(Message.load(row))
     by_host = {host: _list_remaining(host) for host in sorted(run_notes.read(_HOSTS))}
-    for host, remaining in {**by_host, "": of_run}.items():
+    if run_logins.get_memory().has_lost_note:
+        by_host[""] = [_LOST_NOTES]
+    for topic, row, host in map(json.loads, sorted(run_notes.read(_UNLESS_NOTED))):
+        if not run_notes.read(topic):
+            by_host.setdefault(host, []).append(Message.load(row))
+    for host, remaining in by_host.items():
         for warning in task_messages.publish({}, remaining, host).get("warnings", ()):
             warn(warning)
 
@@ -126,8 +131,8 @@ def _list_remaining(host: str) -> list[Message]:
         declared += [Declaration(item).coverage for item in items]
 
     remaining = {}
-    for location, subject, row in map(json.loads, sorted(run_notes.read(_name_warnings(host)))):
-        if not undeclared_keys.is_declared(location, declared):
+    for location, subject, row, topic in map(json.loads, sorted(run_notes.read(_name_warnings(host)))):
+        if not (undeclared_keys.is_declared(location, declared) or run_notes.read(topic)):
             remaining[location, subject] = Message.load(row)
     return list(remaining.values())
 

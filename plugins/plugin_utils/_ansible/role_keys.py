@@ -26,4 +26,4 @@ def list_items(
     if VARIABLE not in variables:
         return []
     items = declarations.read(VariableScope(templar, variables).read_items(VARIABLE, {"key", "state", *options}))
-    return [item for item in items if item.has_key and item.options.get("state") != "absent"]
+    return [item for item in items if item.has_key and not (item.is_absent or item.is_unmanaged)]

@@ -104,7 +104,8 @@ class DeclaredSharing:
 
 
 def _read_members(scope: VariableScope) -> list[dict[str, object]]:
-    return scope.read_items("keyops_keys", ("key", "shared_hsm", "state", "match"))
+    items = scope.read_items("keyops_keys", ("key", "shared_hsm", "state", "match"))
+    return [item for item in items if str(item.get("state")).lower() != "unmanaged"]
 
 
 def _names_token(value: object, depth: int) -> bool:

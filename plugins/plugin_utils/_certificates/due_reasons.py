@@ -39,7 +39,7 @@ class ForHost(enum.Enum):
     OUTDATED = enum.auto()
     #: The key may be stolen, so a new certificate for it is not enough.
     EXPOSED = enum.auto()
-    #: Data that is encrypted to the key cannot be recovered from the vault. The key stays, with a warning.
+    #: Data that is encrypted to the key cannot be recovered from the vault. The key stays, and has a problem.
     UNRECOVERABLE = enum.auto()
     #: A new certificate for the same key is enough.
     CERTIFICATE_DUE = enum.auto()
@@ -156,7 +156,8 @@ def _check_usage_period(key: KeyFacts, criteria: Criteria) -> Iterator[Reason]:
         return
     end = periods.add_period(key.generated, rule.value)
     if due_dates.compute_due_time(key.generated, end, criteria.ahead) <= criteria.now:
-        is_overdue = due_dates.compute_overdue_time(key.generated, end, criteria.ahead) <= criteria.now
+        overdue_time = due_dates.compute_overdue_time(key.generated, end, criteria.ahead)
+        is_overdue = rule.enforced and overdue_time <= criteria.now
         period = f"{rule.value}, {rule.source}" if rule.source else rule.value
         yield Reason(Check.USAGE_PERIOD, f"its usage period ({period}) ends at {times.format_time(end)}", is_overdue)
 

@@ -45,14 +45,14 @@ def get_issuer(item: Declaration, default: object) -> dict[str, Any] | None:
     """Return the settings of the CA that certifies a key: the key's own option ``issuer``, or else ``default``.
 
     ``item`` is the key's entry in the inventory. Return None if the key gets no certificate: it has no issuer or no
-    CSR, or is to be removed.
+    CSR, or is to be removed or left unmanaged.
 
     Raises:
         OptionError: The issuer is invalid, or the key has its own issuer but no CSR.
     """
     check_default(default)
     declared = item.choose_issuer(default)
-    if item.is_absent or not declared:
+    if item.is_absent or item.is_unmanaged or not declared:
         return None
     if not isinstance(item.options.get("request", {}), Mapping):
         raise OptionError(f"{item.key}: request: must be a dictionary of options")

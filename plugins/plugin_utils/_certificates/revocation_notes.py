@@ -14,6 +14,7 @@ from typing import Any, TypeVar
 
 from ...module_utils._pki.keys import pem
 from ...module_utils._protocol.revocation_notes import BANS_NEEDED, NOTES_NEEDED, Notes
+from .._ansible import run_notes
 from .._state.ledger import certificate_standing, standing
 from .._state.ledger.entries import observed_cas
 from .._state.vault.contract import Vault
@@ -73,7 +74,15 @@ def record_reply(vault: Vault | None, result: dict[str, Any], check_mode: bool) 
     former_dates = result.pop("former_dates", None)
     if isinstance(former_dates, list):
         all_dates += former_dates
+    for dates in all_dates:
+        if isinstance(dates, dict) and dates.get("id"):
+            run_notes.add(name_answer(str(dates["id"])), "reported")
     if not check_mode:
         late_revocations.record(vault, late)
         for dates in all_dates:
             observed_cas.record(vault, dates)
+
+
+def name_answer(ca_id: str) -> str:
+    """Return the topic of the run's note that the CA with this key identifier has reported its dates."""
+    return f"dates of the CA {ca_id}"

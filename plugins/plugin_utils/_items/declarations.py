@@ -14,7 +14,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from types import MappingProxyType
@@ -49,7 +49,7 @@ _TLS_USAGES = ("serverAuth", "clientAuth", EXTENDED_KEY_USAGES["serverAuth"], EX
 _SELECTING_OPTIONS = {
     "usage": {"type": "str", "choices": option_specs.USAGES},
     "algorithm": {"type": "str", "choices": option_specs.ALGORITHMS},
-    "state": option_specs.NEW_KEYS["keys"]["options"]["state"],
+    "state": {"type": "str", "choices": key_schema.STATES, "default": "present"},
     "archive": option_specs.KEY_ON_TOKEN["archive"],
 }
 
@@ -144,6 +144,11 @@ class Declaration:
         return str(self.options.get("state")).lower() == "absent"
 
     @property
+    def is_unmanaged(self) -> bool:
+        """Whether the key is left as it is. No module receives such an item; a run only records it in the vault."""
+        return str(self.options.get("state")).lower() == "unmanaged"
+
+    @property
     def declines_archive(self) -> bool:
         """Whether the item turns archiving off."""
         return self.options.get("archive") in (False, "never")
@@ -233,7 +238,7 @@ class Declaration:
     @property
     def has_trust_files(self) -> bool:
         """Whether the key is to exist, and has ``ca_file`` or ``crl_file``."""
-        return bool(self.written.get("ca_file") or self.written.get("crl_file")) and not self.is_absent
+        return bool(self.written.get("ca_file") or self.written.get("crl_file")) and self.is_present
 
     def choose_issuer(self, default: object) -> object:
         """Return the item's unvalidated option ``issuer``, or else ``default``."""
@@ -282,6 +287,11 @@ def read_leniently(keys: object) -> list[Declaration]:
     """Return the declarations in any value, for a caller that leaves it to another task to refuse all else."""
     items = keys if isinstance(keys, Sequence) else ()
     return [Declaration(item) for item in items if isinstance(item, Mapping)]
+
+
+def omit_unmanaged(declared: Iterable[Declaration]) -> list[Declaration]:
+    """Return the items that manage or remove a key. Any other key counts as one without an item."""
+    return [item for item in declared if not item.is_unmanaged]
 
 
 def may_have_request(item: Mapping[str, object]) -> bool:

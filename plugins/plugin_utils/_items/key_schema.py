@@ -19,6 +19,8 @@ from typing import Annotated, Any, Literal, TypedDict, Union, get_type_hints
 
 #: The tables of the reference page. Internal options, which the roles set, are in none of them.
 Topic = Literal["common", "request", "services", "archive", "replacement", "tokens", "internal"]
+#: The values of ``state``. Modules know only the first two.
+STATES = ("present", "absent", "unmanaged")
 #: The values of the option ``purpose``; short_form.py has their meaning.
 PURPOSES = ("tls_server", "tls_client", "smime_encryption", "smime_signing", "code_signing", "ca")
 
@@ -236,7 +238,15 @@ class DeclaredKey(TypedDict, total=False):
             default="`windows`, or `modern` if the keystore had that",
         ),
     ]
-    state: Annotated[str, Option("`absent` [removes the key](removal.md).", ["private_key"], "replacement")]
+    state: Annotated[
+        str,
+        Option(
+            "`absent` [removes the key](removal.md). `unmanaged` "
+            "[keeps it, but ends its management](../how-to/change-a-key.md#stop-managing-a-key-but-keep-it).",
+            ["private_key"],
+            "replacement",
+        ),
+    ]
     regenerate: Annotated[
         str,
         Option(
@@ -530,3 +540,8 @@ OPTIONS = _read_options()
 def list_consumed_options(module: str) -> set[str]:
     """Return the names of the options that this module reads from each item of the inventory's list of private keys."""
     return {name for name, option in OPTIONS.items() if module in option.consumers}
+
+
+def is_present(state: object) -> bool:
+    """Return whether an unvalidated ``state`` asks for a managed key. The item's own task refuses an invalid one."""
+    return str(state).lower() not in ("absent", "unmanaged")

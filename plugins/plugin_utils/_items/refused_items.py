@@ -41,7 +41,8 @@ def find(declared: Iterable[Declaration]) -> dict[str, ErrorRow]:
 
 def explain(item: Declaration) -> str:
     """Return all reasons to refuse an item, each with its remedy, or an empty string."""
-    if item.is_absent or not item.has_key:  # declared_keys.py refuses the whole list for an item without a key
+    # declared_keys.py refuses the whole list for an item without a key.
+    if item.is_absent or item.is_unmanaged or not item.has_key:
         return ""
     written = item.written
     request = written.get("request")

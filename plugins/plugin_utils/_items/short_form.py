@@ -19,7 +19,7 @@ from ...module_utils._base import algorithms, messages, option_specs
 from ...module_utils._base.errors import OptionError
 from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._pki.usage.purpose_profiles import PROFILES
-from . import typed, typed_values, unknown_names
+from . import key_schema, typed, typed_values, unknown_names
 from .key_schema import PURPOSES, DeclaredKey
 
 #: The only purposes that one key can combine.
@@ -43,7 +43,7 @@ def expand(item: Mapping[str, Any]) -> DeclaredKey:
     request = expanded.get("request")
     if isinstance(request, Mapping) and not request.get("path") and (path := _choose_csr_path(item)):
         expanded["request"] = {**request, "path": path}
-    if "purpose" in item and item.get("key") and not item.get("certificate") and not _is_absent(item):
+    if "purpose" in item and item.get("key") and not item.get("certificate") and _is_present(item):
         expanded["certificate"] = _choose_certificate_path(expanded)
     return cast(DeclaredKey, expanded)
 
@@ -129,7 +129,7 @@ def _build_request(item: Mapping[str, Any], purposes: list[str]) -> dict[str, An
 
     if item.get("names") == unknown_names.UNKNOWN:
         request = {"subject": unknown_names.UNKNOWN, "subject_alt_name": unknown_names.UNKNOWN, **request}
-    elif item.get("names") and not _is_absent(item):
+    elif item.get("names") and _is_present(item):
         # Not at the top: loading X.509 support takes about 50 ms.
         from . import purpose_names
 
@@ -161,8 +161,8 @@ def _check_certificate_authority(value: object, purpose: str) -> None:
         )
 
 
-def _is_absent(item: Mapping[str, Any]) -> bool:
-    return str(item.get("state")).lower() == "absent"
+def _is_present(item: Mapping[str, Any]) -> bool:
+    return key_schema.is_present(item.get("state"))
 
 
 def _choose_csr_path(item: Mapping[str, Any]) -> str | None:

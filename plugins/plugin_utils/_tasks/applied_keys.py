@@ -16,7 +16,7 @@
    A key on a shared HSM is switched only when all its hosts are ready (shared_switches.py).
 7. Remove the old keys whose retention period has passed.
 8. Check the disks, enrol the new ones, and replace the keys that are due, once per run (disk_enrolment.py).
-9. Warn of undeclared keys that are lost, unrecoverable or without a current CRL, once per run (undeclared_warnings.py).
+9. Report undeclared keys that are lost, unrecoverable or without a current CRL, once per run (undeclared_warnings.py).
 
 Each step is the operation of a single module, and the keys that it has touched are then planned again. A key with a
 problem stops, and the others continue. Where only Ansible can go on, the result says what it must do, and the routine
@@ -93,6 +93,7 @@ from .._lifecycle.rotation import (
     supplied_certificates,
     unexpected_keys,
     unknown_keys,
+    unrenewed_keys,
     upkeep,
 )
 from .._lifecycle.rotation.actions import BUSY_STEPS, SCOPES, NextStep
@@ -143,6 +144,7 @@ def run(task: _Task, play: Play | None = None) -> TaskResult:
 
     state = _start(task, play, declared)
     offline = _list_offline_cas(task, state)
+    _attempt(state, lambda: _record_unmanaged(state))
     _attempt(state, lambda: _change_passphrases(state))
     _attempt(state, lambda: _observe(state, play.peers))  # 1
     if not state.is_upkeep_due:
@@ -186,6 +188,12 @@ def _accept_upkeep(state: RotationState, kept: upkeep.Kept) -> Failure | None:
     if failure:
         state.upkeep_values["_upkeep_failure"] = failure.dump()
     return failure
+
+
+def _record_unmanaged(state: RotationState) -> None:
+    """Record the items with ``state: unmanaged``, in the first task of a run that is no incident."""
+    if state.progress.is_first and not (state.params["is_second_look"] or state.criteria.compromised):
+        state.changed |= described_items.record_unmanaged(state.host, state.items.unmanaged)
 
 
 def _describe_items(state: RotationState, play: Play, kept: upkeep.Kept | None) -> None:
@@ -415,6 +423,7 @@ def _advance(task: _Task, state: RotationState, play: Play) -> None:
     if state.progress.is_first:
         offline_cas.skip_absent_keys(state, task.is_offline)
         absent_tokens.skip_current_keys(state)
+        unrenewed_keys.note_attempts(state)
         _record_findings(task, state)
         _check_clones(task, state)
     ca_passes.update_findings(state)
@@ -499,7 +508,7 @@ def _check_undeclared_keys(state: RotationState) -> None:
         return
     found_ids = {row["key_id"] for row in state.progress.results}
     groups = state.params["recovery_groups"] or []
-    declared = [item.coverage for item in state.items.declared]
+    declared = [item.coverage for item in (*state.items.declared, *state.items.unmanaged)]
     undeclared_warnings.report(state.host, declared, found_ids, groups)
 
 

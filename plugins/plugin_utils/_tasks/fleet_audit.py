@@ -211,7 +211,9 @@ def perform_audit(task: _Task) -> protocol.Result:
     """
     params = task.params
     keys_by_host = _read_mapping(params["declared"], "declared")
-    declared = {host: declarations.read_leniently(keys) for host, keys in keys_by_host.items()}
+    declared = {
+        host: declarations.omit_unmanaged(declarations.read_leniently(keys)) for host, keys in keys_by_host.items()
+    }
     settings = _read_settings(task, declared)
     acceptances = accepted_findings.read_acceptances(params["accepted"], settings.audit_time.now.date())
     gathered = _read_mapping(params["gathered"], "gathered")

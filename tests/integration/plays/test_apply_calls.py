@@ -45,7 +45,7 @@ def test_only_a_key_that_no_call_declares_is_reported(project):
         return project.play(tasks=[{**include_site("{{ item }}"), "loop": list(names)}]).require_success()
 
     assert "WARNING]: web1" not in play("shop", "blog", "forgotten")
-    project.days_later = 80
+    project.days_later = 65
 
     output = play("shop", "blog")
 

@@ -37,7 +37,7 @@ def test_two_calls_replace_the_due_key_and_warn_last_of_a_key_without_an_item(tm
     project.play(tasks=[build_call(*days)]).require_success()
     before = read_key_ids()
     old_expiry = read_certificate(project.keys / "blog.pem").not_valid_after_utc
-    project.days_later = 80
+    project.days_later = 65
 
     output = project.play(tasks=[build_call("shop"), build_call("blog")]).require_success()
 
@@ -48,6 +48,44 @@ def test_two_calls_replace_the_due_key_and_warn_last_of_a_key_without_an_item(tm
     undeclared = re.compile(r"(\w+)\.key was provisioned but is not in keyops_keys")
     assert undeclared.findall(during_play) == []
     assert undeclared.findall(after_play) == ["forgotten"]
+
+
+@pytest.mark.needs("faketime")
+def test_a_problem_of_the_first_call_stops_no_later_call_batch_or_play(tmp_path):
+    project = Project(tmp_path)
+    project.variables["keyops_vault"] = {"path": f"{tmp_path}/vault/vault.db", "create": True}
+    project.hosts["web2"] = {}
+
+    def build_call(name, issuer):
+        key = f"{project.keys}/{{{{ inventory_hostname }}}}-{name}.key"
+        item = {"key": key, "purpose": "tls_client", "names": [f"{name}.example.com"], "issuer": issuer}
+        return {"ansible.builtin.include_role": {"name": "keyops.lifecycle.apply"}, "vars": {"keyops_keys": [item]}}
+
+    def play(first_issuer):
+        calls = [build_call("first", first_issuer), build_call("second", automatic)]
+        plays = [
+            {"hosts": "web1:web2", "serial": 1, "gather_facts": False, "tasks": calls},
+            {"hosts": "web1", "serial": 1, "gather_facts": False, "tasks": [build_call("later", automatic)]},
+        ]
+        return project.run_file(project.write("site.yml", plays))
+
+    def read_certificates():
+        return {path.stem: path.read_bytes() for path in project.keys.glob("*.pem")}
+
+    automatic = {"self_signed": {"days": 90}}
+    play(automatic).require_success()
+    before = read_certificates()
+    project.days_later = 80
+
+    played = play(False)  # the first call's overdue key now waits for a manual CA
+
+    renewed = {name for name, content in read_certificates().items() if content != before[name]}
+    assert renewed == {"web1-second", "web2-second", "web1-later"}
+    _during_play, _recap, after_play = played.text.partition("PLAY RECAP")
+    assert played.status == 2 and after_play.count("failed=0") == 2
+    problems = re.findall(r"\[ERROR\]: \w+: \S+/(\S+)\.key .*? \(([a-z-]+)\) Remedy", after_play)
+    assert problems == [("web1-first", "renewal-overdue"), ("web2-first", "renewal-overdue")]
+    assert "is not in keyops_keys" not in played.text
 
 
 def test_a_problem_fails_no_task_but_the_run(tmp_path):

@@ -116,6 +116,8 @@ def _build_key(get_key_spec: Callable[[str], Option]) -> Schema:
         spec = get_key_spec(name) or _derive_spec(annotations[name])
         if name == "purpose":
             spec = {**spec, "choices": key_schema.PURPOSES}
+        if name == "state":
+            spec = {**spec, "choices": key_schema.STATES}
         if name == "format":  # only the modules that take a match have all formats
             spec = declared_keys.get_suboptions("key_archive")[name]
         spec = {**spec, "default": None} if option.default else spec

@@ -10,6 +10,7 @@ from pathlib import Path
 from unittest import mock
 
 import pytest
+from plays import problem_ends
 from simulation.player.runs import Run
 from simulation.steps.sharing import declare_address
 
@@ -24,10 +25,10 @@ def run(simulation, playbook, limit=None, **variables):
     return outcome.screen
 
 
-def find_commands(simulation, name, limit=None, check_mode=False):
-    """Provision with a clone, which fails for a signing key, and return the printed commands."""
+def find_commands(simulation, limit=None, check_mode=False):
+    """Provision with a clone, which fails, and return the printed commands."""
     outcome = simulation.run(Run("provision", limit=limit, check_mode=check_mode))
-    assert outcome.succeeded == (name == "mail"), outcome.message
+    assert not outcome.succeeded
     return set(COMMAND.findall(outcome.screen))
 
 
@@ -69,7 +70,7 @@ def test_the_command_separates_a_clone_and_spares_the_original(simulation, name,
     key = read_key(original, name)
     clone = add_clone(simulation, original, name)
 
-    ((key_id, limit),) = find_commands(simulation, name, clone.name)
+    ((key_id, limit),) = find_commands(simulation, clone.name)
     assert audit_copies(simulation) == [severity]
     run(simulation, "rotate", limit, keyops_rotate_key_ids=key_id)
     assert read_key(original, name) == key != read_key(clone, name)
@@ -85,19 +86,19 @@ def test_clones_are_compared_with_each_other_once_the_original_has_a_new_key(sim
     original = add_original(simulation, "www")
     first = add_clone(simulation, original, "www")
     second = add_clone(simulation, original, "www")
-    commands = find_commands(simulation, "www", check_mode=True)
+    commands = find_commands(simulation, check_mode=True)
     assert {limit for _key_id, limit in commands} == {first.name, second.name}
 
     key_id = min(commands)[0]
     run(simulation, "rotate", original.name, keyops_rotate_key_ids=key_id)
-    assert find_commands(simulation, "www") == {(key_id, second.name)}
+    assert find_commands(simulation) == {(key_id, second.name)}
 
 
 @pytest.mark.full
 def test_the_original_of_a_decryption_key_is_not_split_from_its_copy(simulation):
     original = add_original(simulation, "mail")
     add_clone(simulation, original, "mail")
-    key_id, _limit = COMMAND.findall(run(simulation, "provision"))[0]
+    key_id, _limit = min(find_commands(simulation))
     outcome = simulation.run(Run("rotate", {"keyops_rotate_key_ids": key_id}, original.name))
     assert "also in use on" in outcome.message
 
@@ -120,11 +121,11 @@ def test_the_comparison_costs_the_original_nothing_and_each_clone_the_same(simul
 
     monkeypatch.setattr(cloned_keys, "_find_clones", count_reads)
     first = add_clone(simulation, original, name)
-    find_commands(simulation, name)
+    find_commands(simulation)
     cost = counts[first.name]
     add_clone(simulation, original, name)
     last = add_clone(simulation, original, name)
-    find_commands(simulation, name)
+    find_commands(simulation)
     assert counts[original.name] == 0
     assert 0 < counts[last.name] <= cost
 
@@ -132,7 +133,7 @@ def test_the_comparison_costs_the_original_nothing_and_each_clone_the_same(simul
 def test_hosts_with_a_common_address_share_their_key(simulation):
     original = add_original(simulation, "mail")
     sharer = add_clone(simulation, original, "mail")
-    key_id, _limit = COMMAND.findall(run(simulation, "provision"))[0]
+    key_id, _limit = min(find_commands(simulation))
     simulation.world.clock.advance(days=1)
     declare_address(original)
     declare_address(sharer)
@@ -175,3 +176,16 @@ def test_a_cloned_signing_key_is_still_renewed_and_can_be_accepted(simulation):
 
     clone.shared_signing_keys.add(item["key"])
     run(simulation, "provision", clone.name)
+
+
+def test_a_cloned_decryption_key_is_a_problem_until_the_clone_has_its_own(simulation):
+    clone = add_clone(simulation, add_original(simulation, "mail"), "mail")
+
+    def provision(variables):
+        return simulation.run(Run("provision", variables, clone.name))
+
+    def replace_key(problem):
+        ((key_id, limit),) = COMMAND.findall(problem.text)
+        run(simulation, "rotate", limit, keyops_rotate_key_ids=key_id)
+
+    problem_ends.check("cloned-decryption-key", provision, "give it its own key", replace_key)

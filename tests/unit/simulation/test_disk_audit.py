@@ -9,6 +9,7 @@ import shutil
 import pytest
 from auditing.cbom_reader import Cbom
 from luks import luks_images
+from plays import problem_ends
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.disks import crypttab, headers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.audit import gathered_facts
@@ -63,6 +64,19 @@ def test_a_volume_that_has_left_the_inventory_is_checked_until_it_is_retired(dis
     disk_site.host.variables["keyops_disks"] = [{"device": str(disk_site.image), "retired": True}]
     assert disk_site.audit() == []
     assert disk_site.read_states() == ["withdrawn"]
+
+
+@pytest.mark.system
+def test_a_volume_without_an_item_fails_a_run_once_it_needs_a_new_key(disk_site):
+    disk_site.host.variables["keyops_disks"] = []
+    assert "is not in keyops_disks" in disk_site.run("apply").screen
+    luks_images.kill_slot(disk_site.image, 1)
+
+    def apply(variables):
+        return disk_site.run("apply", None, audit_accepted=variables.get("keyops_audit_accepted", []))
+
+    disks = disk_site.host.variables["keyops_disks"]
+    problem_ends.check("undeclared-disk-needs-key", apply, "List it", lambda _: disks.append(disk_site.item))
 
 
 @pytest.mark.system

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from faults.outside import key_id
 from issuers.new_fleet import NewFleet, build_issuer, verifies
+from plays import problem_ends
 from plays.story import openssl
 from simulation.player.runs import Run
 
@@ -102,14 +103,13 @@ def test_a_loss_or_another_issuer_is_a_problem_that_a_renewal_ends(tmp_path, cha
     site = Site(tmp_path)
     foreign = change(site)
 
-    outcome = site.run()
-    assert not outcome.succeeded and PROBLEM in outcome.message and cause in outcome.message
-    assert site.read_certificate() == foreign
+    def renew(problem):
+        assert cause in problem.text and site.read_certificate() == foreign
+        renewed = site.run(keyops_renew_before=times.format_time(times.now()), keyops_rotate_only=site.www["key"])
+        assert renewed.succeeded, renewed.message
 
-    assert "keyops_renew_before" in outcome.message
-    renewed = site.run(keyops_renew_before=times.format_time(times.now()), keyops_rotate_only=site.www["key"])
-    assert renewed.succeeded, renewed.message
-    assert site.has_shop() and site.run().succeeded
+    problem_ends.check("foreign-certificate-lacks-names", lambda added: site.run(**added), "keyops_renew_before", renew)
+    assert site.has_shop()
 
 
 @pytest.mark.full(except_first=1)

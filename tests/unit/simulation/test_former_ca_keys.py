@@ -17,7 +17,7 @@ from issuers import authorities
 from issuers.authorities import verify_with_openssl
 from issuers.new_fleet import NewFleet, build_issuer
 from key_files.post_quantum_files import compute_key_id, openssl
-from plays import story
+from plays import problem_ends, story
 from simulation.player.runs import Run
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths, times
@@ -243,10 +243,12 @@ def test_a_former_key_that_an_earlier_release_put_into_rotation_dir_is_reported_
     site.root["rotation_dir"] = str(kept)
     site.replace_ca_key()
     shutil.rmtree(kept.parent / "ca-history")
-    assert "neither revokes" in site.succeed("rotate", "ca1").output
-    for path in kept.glob(f"*.{site.first_id[:16]}"):
-        path.rename(kept.parent / path.name.removeprefix("ca1_"))
-    assert "neither revokes" not in site.succeed("rotate", "ca1").output
+
+    def move(_problem):
+        for path in kept.glob(f"*.{site.first_id[:16]}"):
+            path.rename(kept.parent / path.name.removeprefix("ca1_"))
+
+    problem_ends.check("hidden-former-ca-key", lambda added: site.play("rotate", "ca1", **added), "Move its", move)
     site.revoke(site.first_leaf)
     assert site.is_first_leaf_revoked()
 

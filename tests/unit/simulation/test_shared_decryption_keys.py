@@ -11,6 +11,7 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.serialization import Encoding
+from plays import problem_ends
 from simulation import pki, services
 from simulation.player.runs import Run
 from simulation.remedies.registry import follow
@@ -327,3 +328,16 @@ def test_a_recovered_certificate_follows_a_change_of_the_ca(simulation):
     run(simulation, "rotate")
 
     assert read_certificate(first) == read_certificate(second) != previous
+
+
+@pytest.mark.system
+def test_a_split_address_is_a_problem_until_its_items_allow_it(simulation):
+    first = add_server(simulation)
+    run(simulation, "provision")
+    second = add_server(simulation)
+    split_address(simulation, second)
+
+    def allow(_problem):
+        first.items["mail"]["split_shared"] = second.items["mail"]["split_shared"] = True
+
+    problem_ends.check("split-address", lambda added: simulation.run(Run("provision", added)), "split_shared", allow)

@@ -8,6 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from plays import problem_ends
 from simulation import drill, sockets
 from simulation.player.runs import Run
 
@@ -47,6 +48,10 @@ def _provision(simulation, *names):
     return host
 
 
+def _repeat(simulation, playbook):
+    return lambda variables: simulation.run(Run(playbook, variables))
+
+
 def _list_old_keys(item):
     key = Path(item["key"])
     return [path for path in key.parent.glob(f"{key.name}.*") if b"PRIVATE KEY" in path.read_bytes()]
@@ -63,13 +68,11 @@ def test_adding_verify_checks_the_certificate_in_use_without_a_reload(simulation
     loads = host.manager.read(item["reload"][0]).loads
     item["verify"] = {"command": ["test", "-e", str(tmp_path / "works")], "timeout": 1}
 
-    for _run in range(2):
-        outcome = simulation.run(Run("apply"))
-        assert not outcome.succeeded and "certificate-not-served" in outcome.screen
-    assert "Not verified" in simulation.run(Run("status")).screen
+    def repair(_problem):
+        assert "Not verified" in simulation.run(Run("status")).screen
+        (tmp_path / "works").touch()
 
-    (tmp_path / "works").touch()
-    assert simulation.run(Run("apply")).succeeded
+    problem_ends.check("certificate-not-served", _repeat(simulation, "apply"), "Configure the service", repair)
     (tmp_path / "works").unlink()
     assert simulation.run(Run("apply")).succeeded
     assert "Not verified" not in simulation.run(Run("status")).screen
@@ -123,14 +126,17 @@ def _steal_reloaded_key(simulation):
 
 
 def test_an_unconfirmed_reload_does_not_hold_back_the_next_renewal(simulation):
-    _host, item, compromise = _steal_reloaded_key(simulation)
+    host, item, compromise = _steal_reloaded_key(simulation)
     assert not simulation.run(compromise).succeeded
     certificate = Path(item["certificate"]).read_bytes()
 
     simulation.world.clock.advance(days=70)
 
-    assert "reload-not-confirmed" in simulation.run(Run("apply")).screen
-    assert Path(item["certificate"]).read_bytes() != certificate
+    def restart(_problem):
+        assert Path(item["certificate"]).read_bytes() != certificate
+        host.manager.load(item["reload"][0], is_restart=True)
+
+    problem_ends.check("reload-not-confirmed", _repeat(simulation, "apply"), "Restart the service", restart)
 
 
 @pytest.mark.parametrize("is_ca_on_controller", [False, True])
@@ -142,11 +148,10 @@ def test_a_certificate_for_new_names_is_searched_for_too(simulation, is_ca_on_co
     with sockets.listen(host, name):
         host.set_service_fault(name, "ignores")
         item["request"]["subject_alt_name"] = ["DNS:api.example.com", "DNS:other.example.com"]
-        for _run in range(2):
-            assert "old-certificate-served" in simulation.run(Run("apply")).screen
+        assert "old-certificate-served" in simulation.run(Run("apply")).screen
 
-        host.set_service_fault(name, "")
-        assert simulation.run(Run("apply")).succeeded
+        run = _repeat(simulation, "apply")
+        problem_ends.check("old-certificate-served", run, "Fix what", lambda _: host.set_service_fault(name, ""))
 
 
 def test_a_banned_key_is_replaced_while_its_service_still_serves_the_one_before(simulation):
@@ -236,8 +241,12 @@ def test_an_unnamed_server_fails_later_runs_but_is_still_renewed(simulation):
     assert "NOT confirmed in service" in outcome.screen and _is_incident_open(simulation)
 
     simulation.world.clock.advance(days=70)
-    assert "service-not-named" in simulation.run(Run("apply")).screen
-    assert Path(item["certificate"]).read_bytes() != certificate
+
+    def name_server(_problem):
+        assert Path(item["certificate"]).read_bytes() != certificate
+        item["restart"] = ["nginx"]
+
+    problem_ends.check("service-not-named", _repeat(simulation, "apply"), "Name the server", name_server)
 
 
 def test_the_summary_names_a_key_whose_pending_reload_is_completed(simulation):

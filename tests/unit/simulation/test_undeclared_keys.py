@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A key that the vault knows and no list declares is reported, and fails only a compromise."""
+"""A key that the vault knows and no list declares is a problem once it needs a person, unless it is unmanaged."""
 
 from __future__ import annotations
 
@@ -13,8 +13,9 @@ from pathlib import Path
 
 import pytest
 from issuers.new_fleet import build_issuer
+from plays import problem_ends
 from plays.counted_fleet import CountedFleet
-from plays.story import create_scene
+from plays.story import create_scene, openssl
 from simulation.clock import Clock
 from simulation.player.runs import Outcome, Run
 
@@ -61,6 +62,15 @@ class Fleet(CountedFleet):
         self.run("provision")
         self.items.remove(item)
         return item
+
+    def unmanage(self, item: dict) -> None:
+        """Run once with an item that makes this one's key unmanaged."""
+        self.items.append({**{name: item[name] for name in ("key", "match") if name in item}, "state": "unmanaged"})
+        assert self.run("apply").changed
+        self.items.pop()
+
+    def repeat(self, playbook: str) -> problem_ends.Runner:
+        return lambda variables: self.play(Run(playbook, variables), **self.shared)
 
     def hand_to_play(self, *items: dict) -> None:
         """Provision all items, and then leave these to a team's play."""
@@ -115,9 +125,9 @@ def fleet(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Fleet]:
         yield Fleet(tmp_path / "fleet", clock)
 
 
-def assert_warns(fleet: Fleet, item: dict, problem: str) -> None:
+def assert_reports(fleet: Fleet, item: dict, problem: str, succeeds: bool = False) -> None:
     for playbook in ("rotate", "archive"):
-        screen = fleet.run(playbook).screen
+        screen = fleet.run(playbook, succeeds).screen
         assert screen.count(f"{item['key']} is not in this run's keyops_keys") == 1, playbook
         assert problem in screen and "Add it to keyops_keys" in screen, playbook
 
@@ -134,14 +144,16 @@ def test_a_lost_key_is_reported_until_it_is_given_up(fleet: Fleet) -> None:
     assert fleet.list_findings() == []
 
     Path(item["key"]).unlink()
-    assert_warns(fleet, item, "it is lost")
-    assert "it is lost" in fleet.run("archive", check_mode=True).screen
+    assert_reports(fleet, item, "it is lost")
+    assert "it is lost" in fleet.run("archive", False, check_mode=True).screen
     assert fleet.list_findings(succeeds=False) == [("KL061", "high", item["key"])]
 
     fleet.items.append(item)
     assert "lifecycle.request" in fleet.run("archive", succeeds=False).message
-    item["state"] = "absent"
-    fleet.undeclare(item)
+    fleet.items.remove(item)
+    problem_ends.check(
+        "lost-key-without-item", fleet.repeat("apply"), "state: unmanaged", lambda _: fleet.unmanage(item)
+    )
     assert_silent(fleet)
     assert fleet.list_findings() == []
 
@@ -150,15 +162,15 @@ def test_archive_reports_a_lost_key_while_it_archives_others(fleet: Fleet) -> No
     fleet.add_archived("mail")
     item = fleet.undeclare(fleet.add_archived())
     Path(item["key"]).unlink()
-    assert_warns(fleet, item, "it is lost")
+    assert_reports(fleet, item, "it is lost")
 
 
 def test_a_host_without_items_is_checked_but_need_not_answer(fleet: Fleet) -> None:
     item = fleet.undeclare(fleet.add_archived())
     fleet.items.clear()
     Path(item["key"]).unlink()
-    assert "it is lost" in fleet.run("rotate").screen
-    assert "it is lost" in fleet.run("archive").screen
+    assert "it is lost" in fleet.run("rotate", succeeds=False).screen
+    assert "it is lost" in fleet.run("archive", succeeds=False).screen
     assert fleet.list_findings(succeeds=False) == [("KL061", "high", item["key"])]
 
     fleet.unreachable.add("host0")
@@ -204,10 +216,10 @@ def test_old_keys_and_age_identities_belong_to_their_items(fleet: Fleet) -> None
 def test_an_unrecoverable_key_is_reported_until_it_is_archived_again(fleet: Fleet) -> None:
     item = fleet.undeclare(fleet.add_archived())
     fleet.replace_agents()
-    assert_warns(fleet, item, "today's agents cannot recover it")
+    assert_reports(fleet, item, "today's agents cannot recover it")
 
-    fleet.items.append(item)
-    fleet.run("archive")
+    run = fleet.repeat("archive")
+    problem_ends.check("undeclared-key-unrecoverable", run, "Add it", lambda _: fleet.items.append(item))
     fleet.items.remove(item)
     assert_silent(fleet)
 
@@ -216,7 +228,7 @@ def test_a_key_that_is_beyond_recovery_is_reported_until_it_is_written_off(fleet
     item = fleet.undeclare(fleet.add_archived())
     (group,) = fleet.shared["keyops_recovery_groups"]
     group["lost"] = [agent["name"] for agent in group["agents"]]
-    assert "today's agents cannot recover it" in fleet.run("rotate").screen
+    assert "today's agents cannot recover it" in fleet.run("rotate", succeeds=False).screen
 
     playbooks, text = fleet.read_advice(succeeds=False)
     assert playbooks == set() and f"Add host0:{item['key']} to keyops_keys" in text
@@ -234,15 +246,18 @@ def test_a_due_crl_is_reported_until_the_key_is_declared(fleet: Fleet) -> None:
     assert_silent(fleet)
 
     fleet.clock.advance(days=12)
-    assert_warns(fleet, item, "the CRL of its CA")
+    assert_reports(fleet, item, "the CRL of its CA", succeeds=True)
     fleet.clock.advance(days=23)
-    assert_warns(fleet, item, "its crl_file has a CRL that has expired")
+    for playbook in ("rotate", "archive"):
+        problems = fleet.run(playbook, succeeds=False).problems
+        assert [problem.id for problem in problems] == ["undeclared-key-overdue"] * 2
+        assert "a CRL in its crl_file" in problems[0].text and "the CRL of its CA" in problems[1].text
     assert fleet.list_findings() == [("KL063", "medium", item["key"])]
-    playbooks, text = fleet.read_advice()
+    playbooks, text = fleet.read_advice(succeeds=False)  # for the agents' certificates
     assert playbooks == set() and f"{item['key']} to keyops_keys" in text
 
     fleet.items.append(item)
-    assert fleet.read_advice()[0] == {"rotate"}
+    assert fleet.read_advice(succeeds=False)[0] == {"rotate"}
     assert_silent(fleet)
     assert fleet.list_findings() == []
 
@@ -266,13 +281,88 @@ def test_an_expired_certificate_is_a_finding_and_counts_in_the_totals(fleet: Fle
     assert summary["expired_certificates"] == 1
     playbooks, text = fleet.read_advice(succeeds=False)
     assert playbooks == set() and "to keyops_keys" in text
-    assert "Add it to keyops_keys" in fleet.run("rotate").screen
+    assert "Add it to keyops_keys" in fleet.run("rotate", succeeds=False).screen
 
     Path(item["key"]).unlink()
     assert fleet.audit()["summary"]["keys"] == summary["keys"] - 1
     assert fleet.list_findings() == []
     assert_silent(fleet)
     assert "to keyops_keys" not in fleet.read_advice()[1]
+
+
+def test_a_due_certificate_is_advice_and_an_overdue_one_a_problem(fleet: Fleet) -> None:
+    item = fleet.undeclare(fleet.add_tls(days=9))
+    fleet.clock.advance(days=5)
+    assert "is not in keyops_keys" in fleet.run("apply").screen
+
+    fleet.clock.advance(days=3)
+    problem_ends.check("undeclared-key-overdue", fleet.repeat("apply"), "Add it", lambda _: fleet.items.append(item))
+
+
+def test_a_ca_that_the_run_asks_for_another_key_has_no_overdue_crl(fleet: Fleet) -> None:
+    fleet.add_tls("www")
+    fleet.undeclare(fleet.add_tls())
+    fleet.clock.advance(days=28)
+    fleet.run("apply")
+
+
+def test_an_unmanaged_key_keeps_its_files_and_fails_nothing_until_it_is_declared_again(fleet: Fleet) -> None:
+    fleet.prove_once()
+    archived = fleet.add_archived()
+    member = fleet.add_tls(days=5, crl_file=f"{fleet.directory}/host0/crls.pem")
+    fleet.run("apply")
+    files = {path: path.read_bytes() for path in (fleet.directory / "host0").glob("*.*")}
+
+    archived["state"] = member["state"] = "unmanaged"
+    fleet.clock.advance(days=6)
+    assert fleet.run("apply", check_mode=True).changed
+    assert fleet.run("apply").screen.count("is now unmanaged") == 2
+    for _has_items in (True, False):
+        assert not fleet.run("apply").changed
+        assert_silent(fleet)
+        assert "1 recoverable" in fleet.run("status").screen
+        assert [row["detail"] for row in fleet.audit()["findings"] if row["host"] == "host0"] == []
+        fleet.items[:] = [item for item in fleet.items if "state" not in item]
+    assert {path: path.read_bytes() for path in files} == files
+
+    del member["state"]
+    fleet.items.append(member)
+    assert fleet.run("apply").changed
+    fleet.items.remove(member)
+    fleet.clock.advance(days=6)
+    assert "undeclared-key-overdue" in fleet.run("apply", succeeds=False).screen
+    assert "KL062" in fleet.run("status", succeeds=False).screen
+
+
+@pytest.mark.full(except_first=1)
+@pytest.mark.parametrize("keeps_item", [False, True])
+def test_the_ban_of_an_unmanaged_key_is_found(fleet: Fleet, keeps_item: bool) -> None:
+    (fleet.directory / "elsewhere").mkdir(mode=0o700)
+    item = fleet.add_tls(key=f"{fleet.directory}/elsewhere/api.key")
+    fleet.unmanage(fleet.undeclare(item))
+    if keeps_item:
+        fleet.items.append({**item, "state": "unmanaged"})
+
+    assert item["key"] in fleet.steal(item, succeeds=False).screen.partition("Left to do")[2]
+    assert "KL043" in fleet.run("status", succeeds=False).screen
+
+    fleet.items[1:] = [item]
+    fleet.steal(item, succeeds=True)
+
+
+def test_an_unmanaged_pattern_may_lose_its_matches(fleet: Fleet) -> None:
+    match = fleet.directory / "host0/doc1.key"
+    openssl("genpkey", "-algorithm", "X25519", "-out", match)
+    pattern = {"key": str(match.parent), "match": "doc*.key", "usage": "key_agreement"}
+    fleet.items.append(pattern)
+    fleet.unmanage(fleet.undeclare(pattern))
+    match.unlink()
+    assert_silent(fleet)
+
+
+def test_an_unmanaged_item_needs_a_valid_location(fleet: Fleet) -> None:
+    fleet.items.append({"key": "api.key", "state": "unmanaged"})
+    assert "needs an absolute path" in fleet.run("apply", succeeds=False).message
 
 
 def test_status_advises_no_provisioning_for_a_missing_key_without_an_item(fleet: Fleet) -> None:
@@ -315,7 +405,7 @@ def test_the_play_is_named_for_its_expired_key(fleet: Fleet) -> None:
 
     assert_names_play(read_remedy(fleet, "KL062"))
     assert_names_play(fleet.run("status", succeeds=False).screen)
-    assert_names_play(fleet.run("rotate").screen)
+    assert_names_play(fleet.run("rotate", succeeds=False).screen)
 
 
 def test_the_play_is_named_for_its_lost_key_and_for_the_request(fleet: Fleet) -> None:
@@ -325,7 +415,7 @@ def test_the_play_is_named_for_its_lost_key_and_for_the_request(fleet: Fleet) ->
     recovers = "-e keyops_apply_recover=true "
 
     assert_names_play(read_remedy(fleet, "KL061"), recovers)
-    assert_names_play(fleet.run("archive").screen, recovers)
+    assert_names_play(fleet.run("archive", succeeds=False).screen, recovers)
     fleet.run("request", keyops_host="host0", keyops_reason="lost", keyops_request_places=item["key"])
     screen = fleet.run("status").screen
     assert_names_play(screen, recovers)

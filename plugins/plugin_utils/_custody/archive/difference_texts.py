@@ -57,7 +57,7 @@ def explain(
     on_date = f" on {revisions[0].created[:10]}" if revisions else ""
     detail = f"the key was archived{on_date} and is now missing from the host"
     host, location = difference.host, difference.location
-    removal = offer("remove its item from keyops_keys", "remove_item", key=location)
+    removal = offer("run once with state: unmanaged, and remove its item", "remove_item", key=location)
     if is_written_off:
         return Explanation(detail, "Its archive is written off. Unless a backup has the file, " + removal, None)
     if not difference.is_noted:

@@ -50,7 +50,7 @@ class TieReader:
 
         ties: set[Hashable] = set()
         for item, unevaluated in zip(items, unevaluated_items, strict=True):
-            if item.is_absent or item.pattern:
+            if item.is_absent or item.is_unmanaged or item.pattern:
                 continue
             if item.usage == "certificate_signing":
                 ties.add(CAS)

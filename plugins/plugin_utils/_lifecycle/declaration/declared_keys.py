@@ -238,7 +238,7 @@ def _check_old_passphrase(item: Declaration) -> None:
 
 def _check_pattern(item: Declaration) -> None:
     """Raise OptionError if an item with ``match`` is invalid, or has an option that would change its keys."""
-    if item.pattern is None:
+    if item.pattern is None or item.is_unmanaged:
         return
     inapplicable = sorted(item.written.keys() - _PATTERN_OPTIONS)
     if inapplicable:
@@ -255,6 +255,8 @@ def _applies_to_module(item: Declaration, module: str) -> bool:
 
     For example, the module csr gets only keys with CSR settings, and only private_key gets keys that are to be absent.
     """
+    if item.is_unmanaged:
+        return False
     if item.pattern:
         return module in key_schema.OPTIONS["match"].consumers
     if item.is_absent:

@@ -10,6 +10,7 @@ An idle run writes nothing, whichever run has come before it:
 - An item that the inventory has is the inventory's (item_origins.py).
 - Of two playbooks that declare one key, the stored one stays while its file exists.
 - A run that knows only a part of an item adds a missing description, and changes none.
+- A key stays unmanaged until a run describes a present item for it.
 - A key counts as encrypted until a run has seen both an item without a passphrase and a file without one.
 """
 
@@ -20,7 +21,7 @@ from dataclasses import dataclass, field, replace
 
 from ....module_utils._base.errors import KeyReferenceError, OptionError
 from ....module_utils._base.formats import key_file_formats
-from ....module_utils._base.formats.names import is_valid_name
+from ....module_utils._base.formats.names import escape_controls, is_valid_name
 from ....module_utils._base.locations import uri
 from ....module_utils._base.masking import has_pasted_secret
 from ..._ansible.item_origins import Origin, PublicItem
@@ -28,8 +29,9 @@ from ..._ansible.managed_host import ManagedHost
 from ..._items import refused_items, typed_values
 from ..._items.declarations import Declaration
 from ..._state.ledger import key_managers
-from ..._state.ledger.entries import item_descriptions
+from ..._state.ledger.entries import item_descriptions, observed_keys
 from ..._state.ledger.entries.item_descriptions import Description, Descriptions
+from ..._state.vault.open import EmptyVault
 
 _FILE_OPTIONS = ("leaf", "chain", "fullchain", "certificates_path", "rotation_dir")
 _TRUST_OPTIONS = ("ca_file", "crl_file")
@@ -64,13 +66,52 @@ def record(host: ManagedHost, findings: Findings, origin: Origin) -> None:
     listed = {_name(item.declaration): item for item in origin.inventory if _can_describe(item.declaration)}
 
     def change(descriptions: Descriptions) -> None:
+        _mark_observed(host, _select_unmanaged(descriptions, [item.declaration for item in items]), is_unmanaged=False)
         for item in items:
             name = _name(item.declaration)
             stored = descriptions.get(name)
             description = _update(stored, item, listed.get(name), origin)
-            descriptions[name] = replace(description, is_encrypted=_is_encrypted(item.declaration, stored, findings))
+            is_encrypted = _is_encrypted(item.declaration, stored, findings)
+            descriptions[name] = replace(description, is_encrypted=is_encrypted, is_unmanaged=False)
 
     item_descriptions.update_or_report(host.vault, host.name, change)
+
+
+def record_unmanaged(host: ManagedHost, unmanaged: Sequence[Declaration]) -> bool:
+    """Record the items with ``state: unmanaged``, so that they can be deleted. Return whether any is new.
+
+    Raises:
+        OptionError: An item's key is not a valid location.
+        VaultError: The vault has failed.
+    """
+    if not all(map(_has_valid_location, unmanaged)):
+        raise OptionError("keyops_keys: an item with state: unmanaged needs an absolute path or a valid URI as its key")
+    vault = host.vault
+    if not unmanaged or vault is None or isinstance(vault, EmptyVault):  # then nothing knows of these keys
+        return False
+    stored = {description.name: description for description in key_managers.read(vault, host.name, ()).descriptions}
+    recorded = _select_unmanaged(stored, unmanaged)
+    new_items = [item for item in unmanaged if item not in recorded]
+    if not host.check_mode:
+        _mark_observed(host, unmanaged, is_unmanaged=True)
+        descriptions = [stored.get(_name(item)) or _describe(item) for item in new_items]
+        item_descriptions.record(vault, host.name, [replace(entry, is_unmanaged=True) for entry in descriptions])
+
+    outcome = "would become unmanaged" if host.check_mode else "is now unmanaged, and its item can be deleted"
+    for item in new_items:
+        host.show(escape_controls(f"{host.name}: {_name(item)} {outcome}."))
+    return bool(new_items)
+
+
+def _select_unmanaged(descriptions: Descriptions, items: Iterable[Declaration]) -> list[Declaration]:
+    """Return the items whose keys the vault has as unmanaged."""
+    names = {name for name, description in descriptions.items() if description.is_unmanaged}
+    return [item for item in items if _name(item) in names]
+
+
+def _mark_observed(host: ManagedHost, items: Iterable[Declaration], is_unmanaged: bool) -> None:
+    locations = [item.key for item in items if not item.pattern]
+    observed_keys.record_unmanaged(host.vault, host.name, locations, is_unmanaged)
 
 
 def _update(stored: Description | None, item: PublicItem, listed: PublicItem | None, origin: Origin) -> Description:
@@ -105,9 +146,14 @@ def _name(item: Declaration) -> str:
 
 
 def _can_describe(item: Declaration) -> bool:
-    """Return whether an item declares a key in use. An invalid location may be a secret in the wrong place."""
+    """Return whether an item declares a key in use."""
     if not item.has_key or item.mistake or not item.is_present or refused_items.explain(item):
         return False
+    return _has_valid_location(item)
+
+
+def _has_valid_location(item: Declaration) -> bool:
+    """An invalid location may be a secret in the wrong place."""
     if not _is_storable(_name(item)) or has_pasted_secret(item.key):
         return False
     if item.location.is_successor and not item.pattern:

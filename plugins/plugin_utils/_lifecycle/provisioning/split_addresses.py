@@ -51,7 +51,7 @@ def list_addresses(declared: Iterable[Declaration]) -> dict[str, frozenset[str]]
     """
     addresses = {}
     for item in declared:
-        if not item.has_key or item.is_absent or item.usage not in usages.NONSIGNING:
+        if not item.has_key or not item.is_present or item.usage not in usages.NONSIGNING:
             continue
         if item.options.get("shared_hsm") or typed.is_true(item.options.get("split_shared")):
             continue

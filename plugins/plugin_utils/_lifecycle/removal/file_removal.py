@@ -54,7 +54,8 @@ def _may_use(host: ManagedHost, other: str, holding: Holding, location: str, fil
 
 
 def _explain(location: str, key_id: str, users: list[str]) -> Message:
-    delete = offer("To stop using it on this host only, delete its item", "remove_item", key=location)
+    text = "To stop using it on this host only, run once with state: unmanaged, and delete its item"
+    delete = offer(text, "remove_item", key=location)
     text = "If this file is a separate copy, set destroy_unarchived: true in its item"
     waive = offer(text, "set_option", key=location, option="destroy_unarchived", value="true")
     return Message(

@@ -141,6 +141,11 @@ class KeyPlan:
         return self.step is not NextStep.NONE or self.problem is not None
 
     @property
+    def is_overdue(self) -> bool:
+        """Whether a scheduled run should have renewed the certificate or replaced the key by now."""
+        return any(reason.is_overdue for reason in self.reasons)
+
+    @property
     def needs_order(self) -> bool:
         """Whether a certificate must be ordered even if the key or its successor has a valid one."""
         return self.step is NextStep.CERTIFY or self.renews_successor

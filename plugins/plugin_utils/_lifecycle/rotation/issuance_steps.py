@@ -8,7 +8,7 @@
   the key to replace, or a time before which keys were generated or certificates were installed.
 - A rotation that has started is finished, even if its reason no longer applies.
 - A CA's key is replaced only if it is named, banned or revoked; its age and algorithm cause a warning.
-- A defect of a key's archive causes a warning: the host still has the key, so the operator chooses the remedy.
+- A defect of a key's archive is only reported: the host still has the key, so the operator chooses the remedy.
 - What happens to a CA exposes no key below it, so only their certificates become due.
 - A key's age comes from its records. Its file's time counts only if it has none.
 - A successor that existed when its key was stolen may have been stolen with it, and is never activated.
@@ -103,11 +103,13 @@ def plan_issuance(options: KeyOptions, host: HostFacts, vault: VaultFacts, crite
 
 
 def _describe_unrecoverable(key: KeyFacts, reason: Reason) -> Message:
-    remedy = f"To replace it, run {ROTATE.name} with {format_rotation_option(key.key_id)}"
+    text = f"To replace it, run {ROTATE.name} with {format_rotation_option(key.key_id)}"
+    remedy = offer(text, "replace_key", key_id=key.key_id)
     if key.archive_defect is ArchiveDefect.WRITTEN_OFF:
-        remedy = "Run the playbook archive, which archives it for today's agents"
+        remedy = offer("Run the playbook archive, which archives it for today's agents", "run", playbook="archive")
     cause = f"{key.options.key} is in use, but cannot be recovered: {reason.text}"
-    return Message("unrecoverable-key-in-use", cause, Remedy(remedy), place=key.options.key, key_id=key.key_id)
+    remedy += ". If it needs no archive, set archive: false in its item"
+    return Message("unrecoverable-key-in-use", cause, remedy, place=key.options.key, key_id=key.key_id)
 
 
 def _choose_step(
@@ -407,7 +409,7 @@ def _plan_supplied(
 ) -> KeyPlan:
     """Plan a key for which the operator has supplied a certificate; ``plan`` is its plan without that.
 
-    An invalid one is a failure only if the key needs a certificate, and a less usable one always.
+    An invalid one stops the key only if that needs a certificate, and a less usable one always.
     """
     path = options.next_certificate
     problem = supplied.problem
@@ -421,7 +423,7 @@ def _plan_supplied(
 
     cause = f"{options.key} keeps its certificate, because the next one is unusable: {problem}"
     if plan.problem is None and not supplied.is_less_usable:
-        remedy = supplied.remedy + "Replace or remove that file"
+        remedy = supplied.remedy + offer("Replace or remove that file", "remove_file", path=str(path))
         return plan.add_messages(Message("unusable-supplied-certificate", cause, remedy, place=options.key))
     remedy = offer("Save a valid certificate of this key there, and run again", "certify", key=options.key)
     return replace(plan, problem=CertificateRefused(cause, supplied.remedy + remedy))

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Turn the actions that a run's scope leaves out into its advice."""
+"""Turn the actions that a run's scope leaves out into its advice, or into a problem once a key is overdue."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import ROTATE
 from ....module_utils._base.remedies import Remedy
 from ..._certificates.due_reasons import Check
+from . import unrenewed_keys
 from .actions import NextStep, UpkeepStep
 from .rotation_state import RotationState
 
@@ -55,7 +56,11 @@ def report_renewals(state: RotationState, certified: Collection[str | None]) -> 
     """Name the keys that are due in a run without renewals, except those for which the upkeep has ordered."""
     for key in state.list_open(state.planned):
         reasons = [reason.text for reason in state.planned[key].plan.reasons if reason.check not in _NAMED_BY_UPKEEP]
-        if reasons and key not in certified:
+        if not reasons or key in certified:
+            continue
+        if state.planned[key].plan.is_overdue:
+            unrenewed_keys.report_left_out(state, state.planned[key], "; ".join(reasons))
+        else:
             remedy = Remedy(f"Run {ROTATE.playbook}, and schedule it")
             cause = f"{key} is due for renewal: {'; '.join(reasons)}"
             messages.report(Message("renewal-is-due", cause, remedy, place=key))

@@ -417,7 +417,7 @@ def _add_archive_defects(
     """Return the records with the defects of the archived keys that stay in use, unless this run has generated them."""
     if vault is None:
         return records
-    examined = [key for key in planned if key.inspected.scope.renews]
+    examined = [key for key in planned if key.inspected.scope.renews and key.inspected.item["archive"]]
     staying = {key.row["key_id"] for key in examined if key.plan.state in ("current", "renew")}
     key_ids = records.archived.intersection(staying) - criteria.fresh_key_ids
     return replace(records, archive_defects=archive_defects.find(vault, key_ids))

@@ -26,7 +26,7 @@ from ..._certificates import current_certificates, issued, issuers
 from ..._certificates.issuer_kinds import registry
 from ..._certificates.issuer_kinds.issuer import SubjectKey
 from ..._custody.owners import declared_owners
-from ..._items import refused_items, unknown_names
+from ..._items import declarations, refused_items, unknown_names
 from ..._items.declarations import Declaration
 from ..declaration import derived_items, module_items
 from ..declaration.module_items import ModuleLists
@@ -55,6 +55,7 @@ class RotationItems:
     Attributes:
         declared: All items, including those that are absent or that the option ``only`` excludes.
         locations: Their key references.
+        unmanaged: The items with ``state: unmanaged``, which no other attribute includes.
         selected: The items that the option ``only`` leaves.
         rotated: By key reference, the items of key_rotation for the keys that the task considers.
         served: By key reference, the items of key_services for those with services, copies or notify tasks.
@@ -69,9 +70,11 @@ class RotationItems:
         """
         self._params = params
         self._host = host
-        self.declared = declared
-        self.locations = [item.key for item in declared]
-        keys = declared
+        self.unmanaged = [item for item in declared if item.is_unmanaged]
+        self._convert(self.unmanaged, "private_key")  # only validates them
+        self.declared = declarations.omit_unmanaged(declared)
+        self.locations = [item.key for item in self.declared]
+        keys = self.declared
         if params["only"]:
             selected = {spellings.choose(text, self.locations) for text in params["only"]}
             # An item without a key is kept to be refused, because later steps read the key of every item.

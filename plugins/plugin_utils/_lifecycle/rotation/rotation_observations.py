@@ -9,6 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
+from ....module_utils._base.errors import CertificateRefused
 from ....module_utils._pki.keys import pem
 from ..._certificates import observed_certificates
 from ..._custody.owners import former_owners
@@ -115,6 +116,7 @@ def _apply_inspection(state: RotationState, key: str, observed: ObservedKey) -> 
     observed.certificate = certificate
     observed.set_found(state.inspections.rows[key]["key_id"])
     observed.replaced_key = _find_replaced_key(state.inspections.rows[key])
+    observed.is_unmanaged = False
     observed.ahead = state.params["ahead"]
     observed.has_services = key in state.items.served
     if not (observed.has_services and state.items.served[key]["crl_file"]):
@@ -123,6 +125,7 @@ def _apply_inspection(state: RotationState, key: str, observed: ObservedKey) -> 
         observed.set_rolled_back()
     _apply_ca_change(state, key, observed)
     _apply_held_request(state, key, observed)
+    _apply_refusal(state, key, observed)
 
     requests = state.progress.requests
     is_renewed = state.progress.of(key).outcome == "renewed" and key in requests.served
@@ -147,6 +150,15 @@ def _apply_held_request(state: RotationState, key: str, observed: ObservedKey) -
         observed.held = HeldRequest.of(progress.held)
     elif not progress.error:
         observed.held = None
+
+
+def _apply_refusal(state: RotationState, key: str, observed: ObservedKey) -> None:
+    """Note whether the key's next certificate is refused. Until the key's work has ended, keep the last result."""
+    progress = state.progress.of(key)
+    if progress.error and progress.error["class"] == CertificateRefused.__name__:
+        observed.set_refused_successor(True)
+    elif progress.is_stopped and not progress.error:
+        observed.set_refused_successor(False)
 
 
 def _apply_ca_change(state: RotationState, key: str, observed: ObservedKey) -> None:

@@ -20,7 +20,7 @@ from ....module_utils._protocol.common import ErrorRow, MessageRow, RemedyRow, T
 from ....module_utils._protocol.key_certificate import HeldRow
 from ....module_utils._protocol.key_rotation_info import OldKeyRow, Row
 from ..._ansible.failures import Failure
-from . import rotation_observations, rotation_rows, shared_switches, supplied_certificates
+from . import rotation_observations, rotation_rows, shared_switches, supplied_certificates, unrenewed_keys
 from .actions import NextStep
 from .planned_keys import PlannedKey
 from .rotation_progress import DumpedProgress, Progress
@@ -83,6 +83,7 @@ def request_tasks(state: RotationState) -> None:
         # The next task need not inspect it, unless another host may give it a successor, or it has a file to remove.
         is_needed = key in state.progress.shared or supplied_certificates.is_installed(state.planned[key])
         if state.planned[key].plan.step is NextStep.NONE and not is_needed:
+            unrenewed_keys.report_idle(state, state.planned[key])
             state.progress.of(key).is_stopped = True
 
 
@@ -111,6 +112,7 @@ def _settle_waiting(state: RotationState, key: PlannedKey) -> None:
         state.progress.remedies += remedy.steps
         state.progress.instructions.append(instruction)
         state.host.show(instruction)
+        unrenewed_keys.report_waiting(state, key, remedy)
 
 
 def _offer_certification(text: str, key: PlannedKey) -> Remedy:

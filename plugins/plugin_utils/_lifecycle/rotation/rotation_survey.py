@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
 
 from ....module_utils._base import messages, remedies
 from ....module_utils._base.algorithms import NONSIGNING
@@ -17,17 +17,14 @@ from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import Remedy
 from ....module_utils._protocol import key_export_info, key_services
 from ....module_utils._protocol.applied_keys import CERTIFICATES
-from ..._ansible import late_warnings
 from ..._ansible.failures import Failure
 from ..._certificates import ca_lineages, due_dates, expiring_cas
 from ..._custody.owners import declared_owners
-from ..._state.ledger import certificate_standing, key_managers, observed_standing, standing
-from ..._state.ledger.entries import managed_keys
+from ..._state.ledger import certificate_standing, observed_standing, standing
 from ..._state.vault.open import EmptyVault
-from ..operations import undeclared_warnings
 from ..operations.batch_steps import Inspection
 from ..provisioning import issuer_upkeep
-from . import due_warnings, left_out, offline_cas, planned_keys, rotation_peers
+from . import left_out, offline_cas, planned_keys, rotation_peers, undeclared_certificates
 from .actions import BUSY_STEPS, NextStep
 from .planned_keys import PlannedKey
 from .rotation_peers import Peers
@@ -51,10 +48,10 @@ def survey(state: RotationState, peers: Peers) -> None:
             _stop_departed(state)  # before the inspection, because the owner may have taken their card
         services = _attach_services(state)
         exports = _attach_exports(state)
-    undeclared = _find_undeclared(state)
+    undeclared = undeclared_certificates.find(state)
     absent = left_out.list_absent_files(state)
     existing = _inspect_with_other_keys(state, {**undeclared, **dict.fromkeys(absent, "")})
-    _warn_of_undeclared(state, undeclared, existing)
+    undeclared_certificates.report(state, undeclared, existing)
     if services:
         _read_services(state, services)
     if exports:
@@ -238,45 +235,6 @@ def _note_delivered(state: RotationState, inspection: _ExportInspection) -> None
         for row in reply.results:
             if row["state"] == "delivered":
                 state.progress.of(row["key"]).outcome = "delivered"
-
-
-def _find_undeclared(state: RotationState) -> dict[str, str]:
-    """Return, in the run's first task, the certificate paths of the managed keys that it lacks."""
-    params = state.params
-    if state.host.vault is None or not state.progress.is_first or params["only"] or params["compromised"]:
-        return {}
-    if not state.scope.renews or state.host.explain_unreadable_lists():
-        return {}
-    undeclared = managed_keys.find_undeclared(state.host.vault, state.host.name, state.items.locations)
-    if not undeclared or standing.read_host(state.host.vault, state.host.name).is_out_of_service:
-        return {}
-    return undeclared
-
-
-def _warn_of_undeclared(
-    state: RotationState, certificate_paths: Mapping[str, str], certificates: Mapping[str, str]
-) -> None:
-    """Warn of each managed key that the task does not declare and that is due, or whose dates are unknown."""
-    declared_paths = {item["certificate"] for item in state.items.rotated.values()}
-    for key, path in sorted(certificate_paths.items()):
-        # After an item's key has moved, as when a typing error is corrected, the certificate is the new key's.
-        text = None if path in declared_paths else certificates.get(key)
-        # Another call may declare a key that is gone. It needs the record to report the loss.
-        if text is not None or path in declared_paths or not state.scope.has_partial_lists:
-            state.undeclared[key] = text
-        if text is None:
-            continue
-        reasons = due_warnings.describe_if_due(key, text, state.criteria.ahead)
-        if reasons == "" and state.criteria.renew_before:
-            reasons = "keyops_renew_before does not apply to it"
-        if reasons == "":
-            continue
-        finding = reasons or f"{path} cannot be read as its certificate"
-        cause = escape_controls(f"{key} was provisioned but is not in keyops_keys, so it is not renewed, and {finding}")
-        manager = key_managers.read(state.host.vault, state.host.name, ()).find(key)
-        advice = undeclared_warnings.advise_on_declaring(manager, state.host.inventory)
-        message = Message("undeclared-key-not-renewed", cause, advice, place=key.partition("?")[0])
-        late_warnings.report_undeclared(state.host.name, key, "due", message)
 
 
 def _is_affected(state: RotationState, planned: PlannedKey) -> bool:

@@ -161,30 +161,6 @@ ENTRIES = (
         "a passphrase of its own",
     ),
     Entry(
-        "lost-key-without-item",
-        Kind.ADVICE,
-        "An archived key has no item, and its file is gone",
-        "Add an item for it, with `state: absent` to give it up",
-    ),
-    Entry(
-        "undeclared-key-unrecoverable",
-        Kind.ADVICE,
-        "An archived key has no item, and today's agents cannot recover it",
-        "Add it to `keyops_keys`",
-    ),
-    Entry(
-        "undeclared-ca-needs-crl",
-        Kind.ADVICE,
-        "A CA's key has no item, and its CRL is due",
-        "Add it to `keyops_keys`",
-    ),
-    Entry(
-        "undeclared-keys-not-checked",
-        Kind.ADVICE,
-        "A host's keys without an item could not be checked",
-        "Correct the cause, and run this again",
-    ),
-    Entry(
         "import-list-not-utf8",
         Kind.PROBLEM,
         "An import's list is not UTF-8 and was read as Windows-1252, so keys may be archived for misspelt owners",

@@ -8,8 +8,6 @@ from __future__ import annotations
 
 from .entry import Entry, Kind
 
-_CORRECT_CAUSE = "Correct the cause that the message names, and run again"
-
 ENTRIES: tuple[Entry, ...] = (
     Entry(
         "csr-awaits-archive",
@@ -19,7 +17,7 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "omitted-common-name",
         Kind.ADVICE,
-        "A server's alternative names omit its common name",
+        "A server's certificate gets the alternative names that its item lists, which omit its common name",
         "Add it to the names if clients connect to it",
     ),
     Entry(
@@ -32,38 +30,42 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "constrained-common-name",
         Kind.ADVICE,
-        "Java or GnuTLS takes a common name for a host name that the CA's name constraints forbid",
+        "A certificate has the requested names, and is valid by RFC 5280. Java and GnuTLS also apply the CA's name "
+        "constraints to its common name",
         "If such a program must accept the certificate, change its names",
     ),
     Entry(
         "lifetime-rejected-by-clients",
         Kind.ADVICE,
-        "A server's certificate lasts longer than macOS and iOS accept",
+        "A server's certificate has the lifetime that its issuer is set to. Only macOS and iOS demand a shorter one",
         "If they connect to it, have the CA issue for fewer days, as with the issuer's days, and replace it",
         is_about_host=False,
     ),
     Entry(
         "algorithm-rejected-by-clients",
         Kind.ADVICE,
-        "Some browsers reject the algorithm of a server's key",
+        "A server's key has the algorithm that its item names. Some browsers do not support that",
         "If they connect to it, rotate to a key with algorithm: ec-p256",
         is_about_host=False,
     ),
     Entry(
         "short-lived-certificate",
         Kind.ADVICE,
-        "A certificate can become due and expire between two daily runs",
+        "A valid certificate is so short-lived that it needs more than one run a day. The run does not know your "
+        "schedule",
         "Renew more often than daily, or have the CA issue for at least three days",
     ),
     Entry(
         "certificate-differs-from-csr",
         Kind.ADVICE,
-        "A CA has changed the subject, usages or validity of a certificate, or its names",
+        "A CA's profile has changed details of a certificate. It still has the requested key, names and purposes, "
+        "or it would be refused",
     ),
     Entry(
         "certificate-lacks-requested-content",
         Kind.ADVICE,
-        "A CA has left out or changed a requested extension",
+        "A CA's profile has left out or changed a further extension. The certificate still has the requested key, "
+        "names and purposes",
     ),
     Entry(
         "certificate-lacks-names",
@@ -90,7 +92,11 @@ ENTRIES: tuple[Entry, ...] = (
         "Unlike the one in use, a new certificate does not verify against `keyops_trusted_roots`",
         "Add its root there once its peers trust it, or correct the issuer",
     ),
-    Entry("unused-certificates-in-reply", Kind.ADVICE, "A CA's reply has certificates that are not part of the chain"),
+    Entry(
+        "unused-certificates-in-reply",
+        Kind.ADVICE,
+        "A CA's reply has further certificates that its chain does not need, and that are not installed",
+    ),
     Entry(
         "unverified-signature",
         Kind.REFUSAL,
@@ -100,18 +106,21 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "possession-not-challenged",
         Kind.ADVICE,
-        "A key with an unsigned CSR is certified although it could not be challenged",
+        "A key that cannot sign its CSR is certified as its item asks. Its host has no way to answer a challenge "
+        "with it",
     ),
     Entry(
         "unverified-shared-certificate",
         Kind.ADVICE,
-        "Hosts that share a decryption key have different certificates",
+        "Hosts that share a decryption key each have their own valid certificate, because the issuer's reply lacks "
+        "the CA's certificate",
         "Have the issuer append that, or copy one certificate to all these hosts",
     ),
     Entry(
         "foreign-certificate-differs",
         Kind.ADVICE,
-        "Another tool's certificate is kept, although it differs from the item",
+        "Another tool's valid certificate stays until it is due, although it differs from the item. `apply` "
+        "replaces it, or fails, if it lacks a name",
         "Correct the item, or replace the key with the printed command",
     ),
     Entry(
@@ -123,42 +132,48 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "foreign-certificate-replaced",
         Kind.ADVICE,
-        "A valid certificate of another key is replaced, and kept in the state directory",
+        "The item's certificate is installed as declared. The file had one of another key, which is kept in the "
+        "state directory",
     ),
     Entry(
         "uncompared-certificate",
         Kind.ADVICE,
-        "A certificate is kept, although the library cryptography cannot parse it",
+        "A valid certificate stays until it is due. The library cryptography cannot parse it, so it cannot be "
+        "compared with its item",
         "Replace the key with the printed command",
     ),
     Entry(
         "certificate-from-other-issuer",
         Kind.ADVICE,
-        "A certificate is from another issuer than the item's",
+        "A valid certificate is from the item's former issuer. The renewals of `apply` replace it, unless it is a "
+        "root that clients trust",
         "Run `apply`",
     ),
     Entry(
         "unmet-ca-limits",
         Kind.ADVICE,
-        "A CA's certificate lacks the declared path length or name constraints",
+        "A CA's present certificate lacks limits that its item now declares. `apply` renews it if the issuer can "
+        "grant them, and refuses any new one without them",
         "Run `apply`, or ask its issuer for a certificate with these limits",
     ),
     Entry(
         "kept-placeholder",
         Kind.ADVICE,
-        "A self-signed certificate stays in service, although a CA is configured",
+        "A self-signed certificate stays until it is due, because its item has no `purpose` that asks for one from "
+        "the CA",
         "Give the key a `purpose`, and run `apply`",
     ),
     Entry(
         "rejected-certificate-retried",
         Kind.ADVICE,
-        "A certificate that a service has rejected is installed again",
+        "A certificate that a service has rejected is tried again. The run fails if it is rejected again",
         "If it is rejected again, correct the service",
     ),
     Entry(
         "possible-former-host-name",
         Kind.ADVICE,
-        "The inventory lacks a recorded user of a key on a token",
+        "The inventory lacks a recorded user of a key on a token, which may be this host's former name. A step that"
+        " could harm that user is refused",
         "If that is the host's former name, retire it with `retire_host`",
         is_about_host=False,
     ),
@@ -166,27 +181,39 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "abandoned-ca-request",
         Kind.ADVICE,
-        "A request that a CA holds is for another CSR or issuer, and is not followed further",
+        "A new request has replaced one that a CA still holds for the item's former CSR or issuer",
         "Have the CA deny it, or revoke its certificate if it is issued",
     ),
     Entry(
         "certificate-not-downloaded",
         Kind.ADVICE,
-        "AD CS has issued a certificate, but its download has failed",
+        "AD CS has issued a certificate, and the next run downloads it. The run fails if the key cannot wait",
         "Run again",
     ),
-    Entry("leftover-ca-reply", Kind.ADVICE, "The file with a CA's reply could not be removed", "remove it"),
-    Entry("no-chain-to-copy", Kind.ADVICE, "The file `chain` is not written, because the certificate has no chain"),
+    Entry(
+        "leftover-ca-reply",
+        Kind.ADVICE,
+        "A certificate is installed. The file with the CA's reply, which has no secret, could not be removed",
+        "remove it",
+    ),
+    Entry(
+        "no-chain-to-copy",
+        Kind.ADVICE,
+        "The certificate came without a chain, as a self-signed one does, so there is nothing to write to the file "
+        "`chain`",
+    ),
     Entry(
         "certificate-not-put-on-token",
         Kind.ADVICE,
-        "A new certificate could not be stored on its key's token",
-        _CORRECT_CAUSE,
+        "A new certificate is in its file. An optional copy on the key's token was not updated; with "
+        "`certificate_on_token`, that would fail the run",
+        "Correct the cause that the message names, and run again",
     ),
     Entry(
         "expiring-requester-certificate",
         Kind.ADVICE,
-        "The certificate that a CA has issued for signing recovery requests expires soon, or has expired",
+        "The certificate that a CA has issued for signing recovery requests expires soon, or has expired. The "
+        "requests still verify",
         "have a new one issued by its CA",
     ),
     Entry(
@@ -204,24 +231,25 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "no-renewal-information",
         Kind.ADVICE,
-        "An ACME server has given no renewal information, so only the expiry date counts",
+        "An ACME server has given no renewal information this time. The certificate is still renewed by its expiry "
+        "date",
     ),
     Entry(
         "leftover-acme-challenges",
         Kind.ADVICE,
-        "The files of ACME challenges could not be removed from the webroot",
+        "The files of finished ACME challenges, which have no secret, could not be removed from the webroot",
         "remove them",
     ),
     Entry(
         "unusable-acme-state",
         Kind.ADVICE,
-        "The controller ignores a damaged file with an ACME server's delay, failure or renewal information",
+        "The controller ignores a damaged cache of an ACME server's answers, and asks the server again",
         is_about_host=False,
     ),
     Entry(
         "unwritable-acme-state",
         Kind.ADVICE,
-        "The controller cannot store an ACME server's delay, failure or renewal information",
+        "The controller cannot cache an ACME server's answers, so the next run asks the server again",
         "set XDG_STATE_HOME to a writable directory that persists",
         is_about_host=False,
     ),

@@ -27,6 +27,7 @@ from . import (
     services,
     staff_lists,
     stores,
+    undeclared,
     vault,
 )
 from .entry import Kind
@@ -41,6 +42,7 @@ ENTRIES = (
     *keys.ENTRIES,
     *stores.ENTRIES,
     *rotation.ENTRIES,
+    *undeclared.ENTRIES,
     *services.ENTRIES,
     *certificates.ENTRIES,
     *authorities.ENTRIES,

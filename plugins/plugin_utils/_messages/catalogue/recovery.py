@@ -250,10 +250,4 @@ ENTRIES = (
         "it",
         "If a clock is wrong, correct it",
     ),
-    Entry(
-        "undeclared-disk",
-        Kind.ADVICE,
-        "A volume has a disk key, but no item",
-        "List it, with retired: true if it has left this host",
-    ),
 )

@@ -12,20 +12,38 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "renewal-is-due",
         Kind.ADVICE,
-        "A certificate is due for renewal, and this run does not renew it",
-        "Run `rotate`, and schedule it",
+        "A key is due but not overdue, and the operator has chosen a playbook that renews nothing",
+        "Run `apply`, and schedule it",
+    ),
+    Entry(
+        "renewal-overdue",
+        Kind.PROBLEM,
+        "A key or its certificate is overdue, and the run has not renewed it",
+        "Do what the message names, and run `apply`",
+    ),
+    Entry(
+        "requested-renewal-not-done",
+        Kind.PROBLEM,
+        "A key cannot get the new certificate or the successor that a variable or its `algorithm` asks for",
+        "Do what the message names, or withdraw that request",
+    ),
+    Entry(
+        "certificate-lost",
+        Kind.PROBLEM,
+        "A key has lost its certificate, and the run cannot obtain one",
+        "Install a certificate of the key, or set `request` and `issuer` in its item",
     ),
     Entry(
         "key-not-generated-yet",
         Kind.ADVICE,
-        "A declared key does not exist, so there is nothing to rotate",
-        "Run `provision`",
+        "A declared key has never existed, and the operator has chosen a playbook that generates none",
+        "Run `apply`",
     ),
     Entry(
         "unapplied-change",
         Kind.ADVICE,
-        "An item has changed in a way that makes no key due, so `rotate` does not apply the change",
-        "Run `provision`",
+        "An item has changed in a way that makes no key due, and the operator has chosen a playbook that only renews",
+        "Run `apply`",
     ),
     Entry(
         "overtaken-by-another-run",
@@ -35,25 +53,32 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "absent-token-skipped",
         Kind.ADVICE,
-        "A key is skipped, because its token is absent and no reason to renew it is known",
+        "A key on an absent token is skipped. The vault shows that it is not due, and no service uses it",
     ),
     Entry(
         "deliveries-not-inspected",
         Kind.ADVICE,
-        "The delivered keys could not be inspected, so they may be reported as missing",
+        "The delivered keys could not be inspected. The run changes none of them, and fails for any that seems to "
+        "be lost",
     ),
     Entry(
         "delivered-key-not-renewed",
         Kind.ADVICE,
-        "`keyops_renew_before` does not apply to a key that was delivered to its owner",
+        "`keyops_renew_before` covers only the keys on hosts, and this one has left its host for its owner",
     ),
     Entry(
         "certificate-not-installed",
         Kind.ADVICE,
-        "A key has no certificate, and the run cannot obtain one",
+        "A key without an issuer waits for the operator to install its certificate. If it has had one, that is also"
+        " the problem `certificate-lost`",
         "Install a certificate of the key, or set `request` and `issuer` in its item",
     ),
-    Entry("renewal-would-not-help", Kind.ADVICE, "A key or its certificate is due, but the run cannot change that"),
+    Entry(
+        "renewal-would-not-help",
+        Kind.ADVICE,
+        "A key stays as it is, because a renewal would gain nothing yet, or a CA must be named for it. Once it is "
+        "overdue, or if a renewal was asked for, that is also a problem",
+    ),
     Entry(
         "renewal-awaits-offline-ca",
         Kind.ADVICE,
@@ -62,34 +87,40 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "unusable-supplied-certificate",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "A key keeps its certificate, because the supplied one is unusable",
         "Replace or remove that file",
     ),
     Entry(
         "unrecoverable-key-in-use",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "A key is in use, but its archive cannot be recovered",
-        "Replace the key, or run `archive` if it was written off",
+        "Replace the key, or run `archive` if it was written off. If it needs no archive, set `archive: false`",
     ),
     Entry(
-        "renewed-instead-of-replaced", Kind.ADVICE, "A due key cannot be replaced, so only its certificate is renewed"
+        "renewed-instead-of-replaced",
+        Kind.ADVICE,
+        "A certificate is renewed with its present key, which other hosts use too. The run fails if the key itself "
+        "is overdue",
     ),
     Entry(
         "key-selected-by-id",
         Kind.ADVICE,
-        "A due key is not replaced, because its URI has `id=`, which a successor would not match",
+        "A due key is not replaced, because its URI has `id=`. Once it is overdue, or if its replacement was asked "
+        "for, that is also a problem",
         "Select the key by its label",
     ),
     Entry(
         "key-with-fixed-label",
         Kind.ADVICE,
-        "Only a key's certificate is renewed, because its token can give no successor its label",
+        "A certificate is renewed with its present key, whose token can have no successor. The run fails if the key"
+        " itself is due",
     ),
     Entry(
         "sharers-not-compared",
         Kind.ADVICE,
-        "A key without an archive is replaced, although a host of a later batch may decrypt with it too",
+        "A due key without an archive is replaced. No other host is known to use it, but your play's `serial` hides"
+        " the later hosts",
         "Rotate it without batches, or set `split_shared: true` in its item",
     ),
     Entry(
@@ -102,67 +133,82 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "unusable-shared-key-replaced",
         Kind.ADVICE,
-        "A banned or revoked decryption key is replaced, although a host that the inventory lacks may still use it",
+        "A banned or revoked decryption key is replaced at once, as it must be. The run cannot check a former "
+        "sharer that the inventory lacks",
         "Share the new key with that host, or run `retire_host` for it if it is gone",
     ),
     Entry(
         "switch-awaits-hosts",
         Kind.ADVICE,
-        "The switch of a key on a shared HSM waits for other hosts",
+        "The switch of a key on a shared HSM waits for other hosts. The key in use is not overdue, or the run would"
+        " fail",
         "Run `rotate` for all hosts of the key together",
     ),
     Entry(
         "second-switch-postponed",
         Kind.ADVICE,
-        "A key on a shared HSM is due as soon as it is active, but a run switches it only once",
+        "A key on a shared HSM is due, but not overdue, as soon as it is active. The next run switches it again",
         "Repeat the run",
     ),
     Entry(
         "successor-discarded",
         Kind.ADVICE,
-        "A successor is not used, because it is banned, may have been stolen, or does not match its item",
+        "A successor is discarded and another is generated, because it is banned, may have been stolen, or does not"
+        " match its item",
     ),
     Entry(
         "successor-without-label",
         Kind.ADVICE,
-        "A successor can never take the label of the key in use",
+        "An unused successor is left on a token that cannot activate it. The key in use is not affected",
         "Give it an item of its own with `state: absent`, and run `provision`",
     ),
     Entry(
         "stray-successor",
         Kind.ADVICE,
-        "A successor is outside `rotation_dir`, and is ignored",
+        "An unused successor is left outside `rotation_dir`. Rotations work without it",
         "Remove it with `private_key` and `state: absent`",
     ),
-    Entry("successor-lacks-names", Kind.ADVICE, "A new certificate lacks names that the old one had"),
+    Entry(
+        "successor-lacks-names",
+        Kind.ADVICE,
+        "A new certificate lacks names that the old one had, and that its item does not request",
+    ),
     Entry(
         "successor-names-not-compared",
         Kind.ADVICE,
-        "The names of a certificate cannot be compared with those of its successor",
+        "The names of a replaced certificate cannot be parsed, so the run cannot list those that its successor drops",
     ),
     Entry(
         "switched-key-lacks-certificate",
         Kind.ADVICE,
-        "An interrupted rotation has put a key in use, and the host no longer has its certificate",
+        "An interrupted rotation has put a key in use without its certificate. The run obtains another, or fails",
     ),
-    Entry("replaced-signing-key-kept", Kind.ADVICE, "A replaced key is kept, although it is declared as a signing key"),
+    Entry(
+        "replaced-signing-key-kept",
+        Kind.ADVICE,
+        "A rotation is complete, and keeps the old signing key, because something may still need it",
+    ),
     Entry(
         "old-signing-key",
         Kind.ADVICE,
-        "A host has the only copy of an old signing key, which no rotation removes",
+        "A host keeps an old signing key that is no longer in use. Only the operator removes its only copy",
         "remove it with private_key if it is not needed",
     ),
     Entry(
         "unrecorded-predecessor",
         Kind.ADVICE,
-        "A key is named like a predecessor, but the host has no record that a rotation replaced it",
+        "A file that is named like a predecessor is left alone, because no rotation is known to have replaced it",
         "Remove it with `private_key` and `state: absent`",
     ),
-    Entry("predecessor-without-key", Kind.ADVICE, "A predecessor is kept, because the key in use is missing"),
+    Entry(
+        "predecessor-without-key",
+        Kind.ADVICE,
+        "A predecessor is kept while the key in use is missing. The missing key has its own message",
+    ),
     Entry(
         "unrecoverable-old-key-kept",
         Kind.ADVICE,
-        "An old key is due for removal, but is kept, because it could not be recovered afterwards",
+        "An old key stays past its retention period, because its removal would lose it. The status reports its archive",
     ),
     Entry(
         "disputed-retention-period",
@@ -172,7 +218,7 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "hidden-former-ca-key",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "A CA's former key neither revokes nor signs its CRL, because it is hidden in `rotation_dir`",
         "Move its files out of that directory",
     ),
@@ -184,10 +230,9 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "cloned-decryption-key",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "Two hosts have the same decryption key under different names, so each can read the other's data",
-        "Give the clone its own key with `rotate`",
-        is_about_host=False,
+        "Give the clone its own key with the printed command",
     ),
     Entry(
         "second-key-for-address",
@@ -213,13 +258,15 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "own-key-for-address",
         Kind.ADVICE,
-        "A host has its own decryption key for another host's email address, with `split_shared` or after an incident",
+        "A host has its own decryption key for another host's email address, as `split_shared` allows. After an "
+        "incident, the next run fails without that option",
         "If both must read the same mail, share one key",
         is_about_host=False,
     ),
     Entry(
         "keys-not-compared",
         Kind.ADVICE,
-        "A host's keys or email addresses were not compared with those of other hosts, because the vault failed",
+        "The vault has failed during the comparison of a host's keys with those of other hosts. The next run "
+        "compares them",
     ),
 )

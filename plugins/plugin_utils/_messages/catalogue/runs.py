@@ -251,12 +251,6 @@ ENTRIES: tuple[Entry, ...] = (
         is_acceptable=False,
     ),
     Entry(
-        "undeclared-key-not-renewed",
-        Kind.ADVICE,
-        "A provisioned key is due, but is not in `keyops_keys`, so it is not renewed",
-        "Add it to `keyops_keys`",
-    ),
-    Entry(
         "hosts-ended-by-own-tasks",
         Kind.PROBLEM,
         "Your own tasks have ended a host's play, so its work is unfinished",

@@ -12,12 +12,12 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "mismatched-pair-not-served",
         Kind.ADVICE,
-        "No service is notified of a key, because its certificate file has another key's certificate",
+        "No service is given a key with another key's certificate. `apply` repairs that pair, or fails",
     ),
     Entry(
         "first-certificate-not-served",
         Kind.ADVICE,
-        "A key's first certificate is not served yet",
+        "A key's first certificate is less than a day old, and its service may not be configured yet",
         "Configure the service to use it, or correct verify: from a day later, runs fail until this check passes",
     ),
     Entry(
@@ -50,23 +50,28 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "stopped-service-keeps-old-key",
         Kind.ADVICE,
-        "An old key stays, because its services are stopped and have not run with the new key",
+        "The new key is installed. The old one stays as a fallback until the stopped services have run with it",
     ),
     Entry(
         "stopped-service-not-verified",
         Kind.ADVICE,
-        "`verify.command` was not run, because the key's services are stopped",
+        "`verify.command` waits for a run in which the key's services are running",
     ),
-    Entry("failed-service-not-started", Kind.ADVICE, "A service had failed before this run, and is not started"),
+    Entry(
+        "failed-service-not-started",
+        Kind.ADVICE,
+        "A service had failed before this run, for another cause. It loads the new files when the operator starts it",
+    ),
     Entry(
         "service-without-process",
         Kind.ADVICE,
-        "systemd tracks no process for a service, so only `verify` can prove that it works with a new key",
+        "A unit was notified without an error. systemd tracks no process for it, so nothing more can be checked "
+        "without `verify`",
         "Set verify for its keys, or name the unit that runs the service",
     ),
     Entry(
         "service-part-not-notified",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "systemd does not pass a reload or restart on to a part of a service, which may still use the previous key",
         "Reload or restart that now, and name it in the key's reload or restart; or set verify",
     ),
@@ -97,10 +102,12 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "rejected-certificate-waits",
         Kind.ADVICE,
-        "Services have rejected a certificate, and the next rotation installs it again",
+        "A run that fails because services have rejected a certificate keeps that for the next attempt",
         "To get another certificate, remove the file that the message names",
     ),
     Entry(
-        "restore-not-logged", Kind.ADVICE, "A previous key or certificate was restored, but the event log lacks that"
+        "restore-not-logged",
+        Kind.ADVICE,
+        "A run that fails because it has restored a previous key or certificate could not add that to the event log",
     ),
 )

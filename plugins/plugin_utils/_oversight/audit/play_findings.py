@@ -2,10 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Adapt the findings about the keys of a team's own plays, whose items the audit does not see.
+"""Adapt the findings about the keys of a team's own plays, and about unmanaged keys. The audit has no item for them.
 
-The remedy becomes the command for that play, and a finding that only the missing item has caused is dropped. A
-description is an unsigned note, so it never drops a finding of a key's permissions, copies or archive.
+The remedy becomes the command for that play. A finding that only the missing item has caused is dropped, and so is
+that of an unmanaged key's age. A description is an unsigned note, so it never drops a finding of a key's permissions,
+copies or archive.
 """
 
 from __future__ import annotations
@@ -51,10 +52,10 @@ def adapt(
     inventory: Sequence[str],
 ) -> Iterator[Finding]:
     """Yield the findings that remain. ``declared`` has the locations of each host's items, if all are known."""
-    adaptable = {*_EFFECTS, *_OF_UNKNOWN_ITEMS}
+    adaptable = {*_EFFECTS, *_OF_UNKNOWN_ITEMS, kinds.CRYPTOPERIOD_OVER}
     names = {finding.host for finding in findings if finding.kind in adaptable}.intersection(declared)
     by_host = key_managers.read_all(vault, {name: declared[name] for name in names}) if names else {}
-    with_plays = {host.name: host for host in hosts if host.name in by_host and by_host[host.name].list_plays()}
+    with_plays = {host.name: host for host in hosts if host.name in by_host and by_host[host.name].list_unlisted()}
     keys = {(host.name, key.location): key for host in with_plays.values() for key in host.keys}
 
     for finding in findings:
@@ -67,10 +68,11 @@ def adapt(
         if finding.kind is kinds.CERTIFICATE_WITHOUT_KEY:
             if not _has_unsearched_key(finding.location, with_plays[finding.host], managers):
                 yield finding
-        elif not manager.is_play:
-            yield finding
+        elif finding.kind is kinds.CRYPTOPERIOD_OVER:
+            if not manager.is_unmanaged:
+                yield finding
         elif finding.kind in _EFFECTS:
-            yield replace(finding, remedy=_advise(finding, manager, inventory))
+            yield replace(finding, remedy=_advise(finding, manager, inventory)) if manager.is_play else finding
         elif key is None or not _is_as_described(finding, key, manager, observed):
             yield finding
 
@@ -87,7 +89,7 @@ def _advise(finding: Finding, manager: Manager, inventory: Sequence[str]) -> Rem
 def _is_as_described(finding: Finding, key: ObservedKey, manager: Manager, observed: ObservedVault) -> bool:
     """Return whether the key's item explains a finding of one of ``_OF_UNKNOWN_ITEMS``."""
     description = manager.description
-    if description is None:
+    if description is None or not (manager.is_play or manager.is_unmanaged):
         return False
     if finding.kind is kinds.UNKNOWN_USAGE:
         return key.key_id in observed.registered
@@ -99,8 +101,7 @@ def _is_as_described(finding: Finding, key: ObservedKey, manager: Manager, obser
 def _has_unsearched_key(certificate: str, host: HostSurvey, managers: KeyManagers) -> bool:
     """Return whether a certificate's file is that of a play's key, which is not gone but was not read."""
     identified = {key.path for key in host.keys if key.key_id}
-    for manager in managers.list_plays():
-        description = manager.description
-        if description and certificate in description.files.values() and description.key not in identified:
+    for description in managers.list_unlisted():
+        if certificate in description.files.values() and description.key not in identified:
             return host.noted_files.get(description.key) is not False
     return False

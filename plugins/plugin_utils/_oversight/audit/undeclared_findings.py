@@ -38,12 +38,13 @@ def add(
         keys = undeclared_keys.select(declared[host.name], expected, recorded[host.name])
         if not keys or standing.read_host(vault, host.name).is_out_of_service:
             continue
+        unsearched_ids.update(_list_unsearched(host, keys))
+        keys = undeclared_keys.omit_unmanaged(vault, host.name, keys)
         remaining = [key for key in keys if host.noted_files.get(key.location) is not False]
         findings += _find_lost(host, keys, existing_ids | observed.banned)  # a banned key is never lost
         findings += _find_expired(host, remaining)
         for location, detail in undeclared_keys.describe_due_crls(vault, remaining).items():
             findings.append(Finding(finding_kinds.UNDECLARED_CRL_DUE, host.name, location, detail=detail))
-        unsearched_ids.update(_list_unsearched(host, keys))
     return replace(observed, findings=(*observed.findings, *findings), unsearched_ids=frozenset(unsearched_ids))
 
 

@@ -48,6 +48,7 @@ class CertificateReport:
         undeclared: Those that need attention, and whose keys no item declares, each with its key's manager.
         actionable: The summary without these, and without the CRLs that only they need. Playbooks can act on it.
         former: The certificates of vanished keys that are still valid.
+        refused: The keys whose next certificate the last run has refused.
     """
 
     rows: list[InstalledRow]
@@ -55,6 +56,7 @@ class CertificateReport:
     undeclared: list[tuple[InstalledRow, ManagedKey]]
     actionable: CertificateSummary
     former: Sequence[FormerCertificate] = ()
+    refused: Sequence[ManagedKey] = ()
 
 
 @dataclass
@@ -64,6 +66,7 @@ class _RecordedKeys:
     Attributes:
         issued: Those with a certificate from a CA.
         unchecked: Those that have services and no ``verify``.
+        refused: Those whose next certificate the last run has refused.
         requests: By host and key, the requests that a CA holds.
         unrecorded: The hosts in service for which no key is recorded.
     """
@@ -73,6 +76,7 @@ class _RecordedKeys:
     former_ca: list[InstalledRow] = field(default_factory=list)
     outdated_crls: list[InstalledRow] = field(default_factory=list)
     unchecked: list[InstalledRow] = field(default_factory=list)
+    refused: list[InstalledRow] = field(default_factory=list)
     requests: dict[tuple[str, str], HeldRequest] = field(default_factory=dict)
     unrecorded: list[str] = field(default_factory=list)
 
@@ -133,6 +137,8 @@ def _read_keys(
                 found.issued.append(row)
             if observed.has_former_ca and state in IN_TIME:
                 found.former_ca.append(row)
+            if observed.has_refused_successor and state in IN_TIME:
+                found.refused.append(row)
             if crls.is_lacking(observed, now):
                 found.outdated_crls.append(row)
             if observed.has_services and items.is_unchecked(host, key):
@@ -182,7 +188,8 @@ def _build_report(
     )
     renewed_cas = [ca for ca in cas if ca["name"] not in unrenewed_cas]
     managed = list(zip(undeclared.values(), items.find_managers(vault, undeclared)))
-    return CertificateReport(keys.rows, summary, managed, _summarize(declared, renewed_cas, held))
+    refused = items.find_managers(vault, [_name(row) for row in keys.refused])
+    return CertificateReport(keys.rows, summary, managed, _summarize(declared, renewed_cas, held), refused=refused)
 
 
 def _name(row: InstalledRow) -> tuple[str, str]:

@@ -82,6 +82,7 @@ def list_steps(
     steps += _recommend_for_offline_cas(status)
     steps += _recommend_for_held_requests(status)
     steps += _recommend_for_certificates(certificates.actionable)
+    steps += _recommend_for_refused(certificates.refused, inventory)
     steps += _recommend_declaring([key for _row, key in certificates.undeclared], _UNRENEWED, inventory)
     for row, key in certificates.undeclared:
         if row["state"] == "replaced" and key.manager.is_play:  # such a key is not due
@@ -283,6 +284,16 @@ def _recommend_for_certificates(summary: CertificateSummary) -> Iterator[_Step]:
     if counts["unknown"] > counts["uncertified"] + counts["requested"]:
         provision = offer("Provision the keys whose certificates are unknown", "run", playbook="provision")
         yield _Step(provision + ". Without an issuer, install the certificate first.", "provision")
+
+
+def _recommend_for_refused(keys: Sequence[ManagedKey], inventory: Sequence[str]) -> Iterator[_Step]:
+    """Recommend the run that names why the next certificate of these keys is refused."""
+    declared = [key for key in keys if key.manager.is_item]
+    if declared:
+        text = f"The last run has refused the new certificate of {_name_keys(declared)}. "
+        repeat = offer("Repeat it, and follow the remedy that it prints.", "run", playbook="rotate")
+        yield _Step(text + repeat, "rotate")
+    yield from _recommend_declaring(keys, "has a new certificate that was refused", inventory)
 
 
 def _recommend_for_former_quorums(status: Status, survey: Survey, waiting: Collection[str]) -> Iterator[_Step]:

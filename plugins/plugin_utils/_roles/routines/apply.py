@@ -244,7 +244,7 @@ class _SeparateRole(Apply):
     """A role that a play may call together with the other one, for the same items."""
 
     def _check_call(self) -> None:
-        role_calls.check(self.run, self._work.declared)
+        role_calls.check(self.run, self._work.declared, self._work.options["disks"])
 
 
 class Provision(_SeparateRole):

@@ -86,7 +86,7 @@ def complete(run: Run, declared: Sequence[Declaration], issuer: object, groups: 
         Stopped: The requests cannot be read, so it is unknown which keys must not be replaced.
     """
     # A signing key is never archived, so a call that has only those needs no login for recoveries.
-    archivable = [item for item in declared if not item.is_absent and item.usage in (None, *NONSIGNING)]
+    archivable = [item for item in declared if item.is_present and item.usage in (None, *NONSIGNING)]
     if not archivable:
         return Recovery()
     inspected = calls.KeysOptions(keys=declared_keys.select(archivable, "lost_key_info", None, False))

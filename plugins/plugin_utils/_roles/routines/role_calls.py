@@ -28,23 +28,19 @@ from .run import Run
 _COMPARED_OPTIONS = ("usage", "algorithm", "state", "owner", "group", "mode")
 
 
-def check(run: Run, declared: Sequence[Declaration]) -> None:
-    """Warn if another role has passed the same key with other options."""
+def check(run: Run, declared: Sequence[Declaration], disks: object) -> None:
+    """Warn if another role has passed the same key with other options, and note what this call declares."""
 
     def check_once() -> None:
-        _report_other_roles(run, declared)
-        if late_warnings.has_warnings(run.play.host):  # from an earlier call of apply
-            late_warnings.note_declared(run.play.host, declared)
+        if declared:
+            _report_other_roles(run, declared)
+        _note_declared(run, declared, disks)
 
-    if declared:
-        run.remember(check_once)
+    run.remember(check_once)
 
 
 def check_for_apply(run: Run, declared: Sequence[Declaration], disks: object, default_issuer: object) -> None:
-    """Refuse an item that differs from an earlier call's.
-
-    Note what this call or the inventory declares, so that no call reports it as undeclared.
-    """
+    """Refuse an item that differs from an earlier call's, and note what this call declares."""
 
     def check_once() -> None:
         play = run.play
@@ -52,12 +48,18 @@ def check_for_apply(run: Run, declared: Sequence[Declaration], disks: object, de
             callers = role_files.list_callers(play.variables)
             caller = f"the role {os.path.basename(callers[0])}" if callers else "the play"
             applied_items.add(play.host, caller, declared, default_issuer)
-        items = disks if isinstance(disks, list) else []  # the modules refuse anything else
-        devices = [str(item["device"]) for item in items if isinstance(item, Mapping) and "device" in item]
-        listed = [Declaration(item) for item in unreadable_lists.list_passed_over(play.templar, play.variables)]
-        late_warnings.note_declared(play.host, [*declared, *listed], devices)
+        _note_declared(run, declared, disks)
 
     run.remember(check_once)
+
+
+def _note_declared(run: Run, declared: Sequence[Declaration], disks: object) -> None:
+    """Note what this call or the inventory declares, so that no call reports it as undeclared."""
+    play = run.play
+    items = disks if isinstance(disks, list) else []  # the modules refuse anything else
+    devices = [str(item["device"]) for item in items if isinstance(item, Mapping) and "device" in item]
+    listed = [Declaration(item) for item in unreadable_lists.list_passed_over(play.templar, play.variables)]
+    late_warnings.note_declared(play.host, [*declared, *listed], devices)
 
 
 def find_unreadable_lists(run: Run) -> Failure | None:

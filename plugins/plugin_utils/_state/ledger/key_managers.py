@@ -58,7 +58,14 @@ class Manager:
     @property
     def is_play(self) -> bool:
         """Whether only a team's own play has the key's item."""
-        return not self.is_item and self.description is not None and not self.description.is_in_inventory
+        if self.is_item or self.description is None:
+            return False
+        return not (self.description.is_in_inventory or self.description.is_unmanaged)
+
+    @property
+    def is_unmanaged(self) -> bool:
+        """Whether the key's last item had ``state: unmanaged``. Such a key is also ``is_unknown``."""
+        return not self.is_item and self.description is not None and self.description.is_unmanaged
 
     @property
     def is_unknown(self) -> bool:
@@ -104,6 +111,12 @@ class KeyManagers:
         """Return the manager of each described item that only a team's own play has."""
         managers = [self._find_described(description) for description in self.descriptions]
         return [manager for manager in managers if manager.is_play]
+
+    def list_unlisted(self) -> list[Description]:
+        """Return the descriptions of the keys that a team's own play has, or that are unmanaged."""
+        managers = [self._find_described(description) for description in self.descriptions]
+        unlisted = [manager for manager in managers if manager.is_play or manager.is_unmanaged]
+        return [manager.description for manager in unlisted if manager.description]
 
     def _find_described(self, description: Description) -> Manager:
         pattern = description.pattern

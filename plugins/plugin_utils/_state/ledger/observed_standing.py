@@ -16,7 +16,8 @@ from . import certificate_standing, replaced_keys, standing
 from .entries import observed_keys
 from .entries.observed_keys import ObservedKey, ObservedKeys
 
-#: The host is retired or compromised, or the owner of a key without services has left. Nothing is to be renewed.
+#: The host is retired or compromised, the key is unmanaged, or the owner of a key without services has left. Nothing is
+#: to be renewed.
 WITHDRAWN = "withdrawn"
 
 
@@ -25,6 +26,12 @@ def find_key(vault: Vault, host: str, location: str) -> ObservedKey:
     keys = observed_keys.read_all(vault, [host])[host]
     observed_keys.respell(keys, [location])
     return keys.get(location, ObservedKey())
+
+
+def find_state(vault: Vault, host: str, location: str) -> str | None:
+    """Return what ``NotedStates.find_state`` does for one key."""
+    observed = find_key(vault, host, location)
+    return NotedStates(vault, {host: {location: observed}}).find_state(host, observed)
 
 
 def list_locations(vault: Vault, host: str) -> list[str]:
@@ -68,6 +75,8 @@ class NotedStates:
             return WITHDRAWN
         if certificate.key_id in self._banned:
             return "banned"
+        if observed.is_unmanaged:
+            return WITHDRAWN
         if certificate in self._revoked:
             return "revoked"
         if self._replaced.includes(host, certificate.key_id):

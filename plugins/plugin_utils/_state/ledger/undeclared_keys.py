@@ -11,24 +11,34 @@ claims. They may cause a report, but never supply a name, an issuer or a path to
 from __future__ import annotations
 
 import datetime
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import Union
+from typing import NamedTuple, Union
 
 from ....module_utils._base.formats import times
 from ....module_utils._base.locations import spellings
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._pki.keys.key_patterns import KeyPattern
+from ....module_utils._protocol.key_services import CrlDates
 from ..vault.contract import Vault
-from . import known_cas, location_notes, member_crls, standing
-from .entries import managed_keys, observed_keys
+from . import key_managers, known_cas, location_notes, member_crls, standing
+from .entries import managed_keys, observed_cas, observed_keys
 from .entries.observed_keys import ObservedKey
 
 #: What an item declares: the location of a key, or a pattern.
 Coverage = Union[str, KeyPattern]
+#: Returns whether a CRL with this validity period is overdue.
+IsOverdue = Callable[[datetime.datetime, datetime.datetime], bool]
 
 #: A daily rotation may still renew a CRL that became due within this time, because a declared key has the same CA.
 _CRL_GRACE = datetime.timedelta(days=1)
+
+
+class OverdueCrl(NamedTuple):
+    """A CRL's expiry time. ``ca_id`` identifies the CA that must renew it, or empty for a member's copy."""
+
+    expires: str
+    ca_id: str = ""
 
 
 @dataclass
@@ -54,7 +64,7 @@ class UndeclaredKey:
 def read(
     vault: Vault, host: str, declared: Collection[Coverage], expected: Mapping[str, str] | None = None
 ) -> list[UndeclaredKey]:
-    """Return the undeclared keys of a host that is in service.
+    """Return the undeclared keys of a host that is in service, without the unmanaged ones.
 
     Args:
         declared: The locations of the host's items, including the absent ones.
@@ -67,7 +77,7 @@ def read(
         vault, host, _list_locations(declared)
     ):  # one listing, which is cheaper than the journal
         observed = observed_keys.read_all(vault, [host])[host]
-    keys = select(declared, expected, observed)
+    keys = omit_unmanaged(vault, host, select(declared, expected, observed))
     if keys and standing.read_host(vault, host).is_out_of_service:
         return []
     banned = standing.find_banned(vault, [key_id for key in keys for key_id in key.archived_ids]) if keys else ()
@@ -92,6 +102,14 @@ def select(
 
     matched = set(spellings.match(map(_normalize, _list_locations(declared)), keys).values())
     return [keys[name] for name in sorted(keys) if name not in matched and not _is_match(name, declared)]
+
+
+def omit_unmanaged(vault: Vault, host: str, keys: list[UndeclaredKey]) -> list[UndeclaredKey]:
+    """Return the keys whose last item did not have ``state: unmanaged``."""
+    if not keys:
+        return []
+    managers = key_managers.read(vault, host, ())
+    return [key for key in keys if not managers.find(key.location).is_unmanaged]
 
 
 def is_declared(location: str, declared: Collection[Coverage]) -> bool:
@@ -123,6 +141,26 @@ def describe_due_crls(vault: Vault, keys: Iterable[UndeclaredKey]) -> dict[str, 
         if problems:
             descriptions[location] = ", and ".join(problems)
     return descriptions
+
+
+def find_overdue_crls(vault: Vault, key: UndeclaredKey, is_overdue: IsOverdue) -> list[OverdueCrl]:
+    """Return the overdue CRLs that a key needs: one in its ``crl_file``, and that of its certificate's CA."""
+    found = []
+    in_file = [dates["next_update"] for dates in key.observed.crls.values() if _is_overdue(dates, is_overdue)]
+    if in_file:
+        found.append(OverdueCrl(min(in_file)))
+    certificate = key.observed.certificate
+    if certificate and not certificate.is_self_signed and times.now() < times.parse(certificate.not_after):
+        dates = observed_cas.read_all(vault, [certificate.ca_id]).get(certificate.ca_id) if certificate.ca_id else None
+        if dates and _is_overdue(dates, is_overdue):
+            found.append(OverdueCrl(dates["next_update"], certificate.ca_id))
+    return found
+
+
+def _is_overdue(dates: CrlDates, is_overdue: IsOverdue) -> bool:
+    if not dates["next_update"]:
+        return False
+    return is_overdue(times.parse(dates["this_update"]), times.parse(dates["next_update"]))
 
 
 def _list_locations(declared: Iterable[Coverage]) -> list[str]:

@@ -46,16 +46,16 @@ def list_files_to_search(
     paths = {host: list(recorded) for host, recorded in files.items()}
     for host, of_host in managers.items():
         described = list_files_of_plays(of_host)
-        for manager in of_host.list_plays():
-            described += list_certificate_files(manager.description) if manager.description else []
+        for description in of_host.list_unlisted():
+            described += list_certificate_files(description)
         if described:
             paths[host] = sorted({*paths.get(host, ()), *described})
     return paths
 
 
 def list_files_of_plays(managers: KeyManagers) -> list[str]:
-    """Return the key files that a team's plays declare on a host. Any of them may have a stolen key."""
-    descriptions = [manager.description for manager in managers.list_plays() if manager.description]
+    """Return the key files that a team's plays declare on a host, and the unmanaged ones. Any may be stolen."""
+    descriptions = managers.list_unlisted()
     files = [KeyLocation.parse(description.key).file for description in descriptions if not description.match]
     return [file for file in files if file]
 
@@ -63,9 +63,8 @@ def list_files_of_plays(managers: KeyManagers) -> list[str]:
 def list_near_keys_of_plays(managers: KeyManagers) -> list[dict[str, str]]:
     """Return the items of ``search.near_keys`` that add the directories of a team's key files and their old keys."""
     items = []
-    for manager in managers.list_plays():
-        description = manager.description
-        if description is None or not description.key.startswith("/"):
+    for description in managers.list_unlisted():
+        if not description.key.startswith("/"):
             continue
         item = {"key": description.key}
         if description.match:

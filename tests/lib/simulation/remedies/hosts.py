@@ -25,6 +25,7 @@ from simulation.runner import Simulation
 
 #: An operator gives up a key only after the other remedies have failed this often.
 _PATIENCE = 6
+UNMANAGED_LIST = "keyops_keys__unmanaged"
 
 
 def find_item(simulation: Simulation, path: str, host_name: str = "") -> tuple[Host, str] | None:
@@ -298,3 +299,18 @@ def certify(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     if request.is_file():
         chain = simulation.world.authority.answer(x509.load_pem_x509_csr(request.read_bytes()))
         Path(remedy["certificate"]).write_bytes(chain)
+
+
+@action
+def stop_managing(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Confirm that an item was deleted on purpose. A key that has an item in any list stays managed."""
+    host = simulation.world.find_host(remedy["from"])
+    if host and not any(locations.belongs_to(remedy["key"], item) for item in host.items.values()):
+        run_unmanaged(simulation, host, remedy["key"])
+
+
+def run_unmanaged(simulation: Simulation, host: Host, location: str) -> None:
+    """Run ``apply`` once with an item that makes a key unmanaged."""
+    host.variables[UNMANAGED_LIST] = [{"key": location, "state": "unmanaged"}]
+    simulation.run(Run("apply", limit=host.name, skips_roles=True))
+    del host.variables[UNMANAGED_LIST]

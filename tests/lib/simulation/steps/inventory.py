@@ -10,6 +10,7 @@ from simulation import hosts
 from simulation.choices import Choices, NotApplicable
 from simulation.hosts import Host
 from simulation.player.runs import Run
+from simulation.remedies.hosts import run_unmanaged
 from simulation.runner import Manner, Simulation
 from simulation.steps.registry import step
 
@@ -137,6 +138,15 @@ def forget_key(simulation: Simulation, choices: Choices) -> None:
     if len(host.items) == 1 or name == "alice":
         raise NotApplicable
     del host.items[name]
+
+
+@step("inventory", weight=0.5)
+def unmanage_key(simulation: Simulation, choices: Choices) -> None:
+    """Run once with ``state: unmanaged`` for a key, and then delete its item."""
+    host, name = choose_item(simulation, choices)
+    if len(host.items) == 1 or name == "alice":
+        raise NotApplicable
+    run_unmanaged(simulation, host, host.items.pop(name)["key"])
 
 
 @step("inventory", weight=1)

@@ -4,9 +4,10 @@
 
 """Record in the vault how each key of a host is kept, for the playbooks that cannot see its item.
 
-A description is an unsigned note (docs/formats.md, "Descriptions of items"). It may stop a run or choose its advice. It
-never supplies a name, an issuer, a path to write, an owner, a passphrase, a limit or a variable. A damaged one counts
-as none, and all text is escaped when it is read. key_managers.py finds the description of a key.
+A description is an unsigned note (docs/formats.md, "Descriptions of items"). It may stop a run, choose its advice, or
+end the reports of a key without an item. It never supplies a name, an issuer, a path to write, an owner, a passphrase,
+a limit or a variable. A damaged one counts as none, and all text is escaped when it is read. key_managers.py finds the
+description of a key.
 """
 
 from __future__ import annotations
@@ -41,6 +42,7 @@ _FIELDS = {
     "services": list,
     "is_in_inventory": bool,
     "playbook": str,
+    "is_unmanaged": bool,
 }
 
 
@@ -59,6 +61,7 @@ class Description:
         services: The names in ``reload`` and ``restart``.
         is_in_inventory: Whether the item was in the inventory. Otherwise only a play had it.
         playbook: That play's playbook, relative to the project, or empty. Only key_managers.py may print it.
+        is_unmanaged: Whether the last item had ``state: unmanaged``.
     """
 
     key: str
@@ -70,6 +73,7 @@ class Description:
     services: tuple[str, ...] = ()
     is_in_inventory: bool = False
     playbook: str = ""
+    is_unmanaged: bool = False
 
     @property
     def pattern(self) -> KeyPattern | None:
@@ -117,7 +121,7 @@ def update(vault: Vault, host: str, change: Callable[[Descriptions], None]) -> N
     def revise(table: journal.Table) -> journal.Entries:
         descriptions = _parse_table(table)
         change(descriptions)
-        return {name: {**asdict(entry), "services": list(entry.services)} for name, entry in descriptions.items()}
+        return {name: _dump(entry) for name, entry in descriptions.items()}
 
     digest = notes.hash_host(host)
     vault.prefetch([paths.item_descriptions(digest, 1)])  # most hosts have one note, which then costs one request
@@ -161,6 +165,13 @@ def record(vault: Vault, host: str, descriptions: Iterable[Description]) -> None
     update(vault, host, lambda stored: stored.update(by_name))
 
 
+def _dump(description: Description) -> dict[str, Any]:
+    members = {**asdict(description), "services": list(description.services)}
+    if not description.is_unmanaged:
+        del members["is_unmanaged"]
+    return members
+
+
 def _parse_table(table: journal.Table) -> Descriptions:
     descriptions = {}
     for _name, members in sorted(table.entries.items()):
@@ -172,7 +183,8 @@ def _parse_table(table: journal.Table) -> Descriptions:
     return descriptions
 
 
-def _parse(members: Mapping[str, Any]) -> Description:
+def _parse(stored: Mapping[str, Any]) -> Description:
+    members = {"is_unmanaged": False, **stored}
     canonical.check_fields(members, _FIELDS, "a description")
     if not members["key"]:
         raise FormatError("a description has no key")
@@ -188,6 +200,7 @@ def _parse(members: Mapping[str, Any]) -> Description:
         services=tuple(_parse_text(service) for service in members["services"]),
         is_in_inventory=members["is_in_inventory"],
         playbook=_parse_text(members["playbook"]),
+        is_unmanaged=members["is_unmanaged"],
     )
 
 

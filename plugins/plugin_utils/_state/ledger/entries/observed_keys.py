@@ -83,6 +83,8 @@ class ObservedKey:
         held: The request for its next certificate, if the CA holds it for approval or has denied it.
         vanished_keys: The IDs of the latest certified keys that were gone when a run generated a key in their place.
         replaced_key: The ID of the key that an unfinished switch has replaced. Its services may still use that.
+        is_unmanaged: Its item had ``state: unmanaged``, so its certificate is no longer followed.
+        refused_for: The digest of the certificate, if the last run has refused the one that was to replace it.
         is_missed_now: This run has not found the key. It is not stored.
     """
 
@@ -101,6 +103,8 @@ class ObservedKey:
     held: HeldRequest | None = None
     vanished_keys: list[str] = field(default_factory=list)
     replaced_key: str = ""
+    is_unmanaged: bool = False
+    refused_for: str = ""
     is_missed_now: bool = field(default=False, compare=False)
 
     @property
@@ -120,6 +124,15 @@ class ObservedKey:
     def set_former_ca(self, has_changed: bool) -> None:
         """Note whether the CA of the present certificate has changed."""
         self.former_ca = self._get_digest() if has_changed else ""
+
+    @property
+    def has_refused_successor(self) -> bool:
+        """Whether the key still has the certificate whose replacement a run has refused."""
+        return self.certificate is not None and self.refused_for == self.certificate.digest
+
+    def set_refused_successor(self, is_refused: bool) -> None:
+        """Note whether the certificate that was to replace the present one is refused."""
+        self.refused_for = self._get_digest() if is_refused else ""
 
     def _get_digest(self) -> str:
         return self.certificate.digest if self.certificate else ""
@@ -164,6 +177,8 @@ _KEY_FIELDS = {
     "crls": dict,
     "vanished_keys": list,
     "replaced_key": str,
+    "is_unmanaged": bool,
+    "refused_for": str,
 }
 _CERTIFICATE_FIELDS = {**get_type_hints(Certificate), "chain": list}
 
@@ -252,6 +267,24 @@ def forget(vault: Vault | None, host: str, removed: Collection[str], declared: C
         update(vault, host, change)
 
 
+def record_unmanaged(vault: Vault | None, host: str, locations: Collection[str], is_unmanaged: bool) -> None:
+    """Record whether keys are unmanaged. Of such a key, only the certificate is kept, so that a ban of it is found."""
+
+    def change(keys: ObservedKeys) -> None:
+        respell(keys, locations)
+        for key in keys.keys() & set(locations):
+            observed = keys[key]
+            if not is_unmanaged:
+                observed.is_unmanaged = False
+            elif observed.certificate:
+                keys[key] = ObservedKey(observed.certificate, has_services=observed.has_services, is_unmanaged=True)
+            else:
+                del keys[key]
+
+    if locations:
+        update(vault, host, change)
+
+
 def record_recovered(vault: Vault | None, host: str, certificates: Mapping[str, Certificate | None]) -> None:
     """Record recovered keys that an earlier run has found missing, with their certificates."""
 
@@ -294,6 +327,10 @@ def _dump(observed: ObservedKey) -> dict[str, Any]:
         del members["vanished_keys"]
     if not observed.replaced_key:
         del members["replaced_key"]
+    if not observed.is_unmanaged:
+        del members["is_unmanaged"]
+    if not observed.has_refused_successor:
+        del members["refused_for"]
     del members["is_missed_now"]
     return members
 
@@ -311,6 +348,7 @@ def _parse_table(table: journal.Table) -> ObservedKeys:
 def _parse_key(stored: Mapping[str, Any]) -> ObservedKey:
     members = {"seen": "", "missing_after": 0, "is_reassigned": False, "former_ca": "", **stored}  # optional members
     members = {"certified_key": "", "seen_key": "", "crls": {}, "vanished_keys": [], "replaced_key": "", **members}
+    members = {"is_unmanaged": False, "refused_for": "", **members}
     restored = members.pop("restored", None)
     held = _parse_held(members.pop("held")) if "held" in members else None
     canonical.check_fields(members, _KEY_FIELDS, "a key")

@@ -16,7 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import dec
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.rotation import rotation_peers
 
 SEVERAL_CALLS = rotation_peers.Peers(may_call_again=True)
-DUE = Message("undeclared-key-not-renewed", "it is due", Remedy("declare it"))
+DUE = Message("undeclared-key-due", "it is due", Remedy("declare it"))
 
 
 def report(location, warning="it is due", subject="due"):

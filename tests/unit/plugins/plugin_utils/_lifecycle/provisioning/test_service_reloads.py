@@ -6,6 +6,7 @@ from types import SimpleNamespace
 from unittest import mock
 
 import pytest
+from plays import problem_ends
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
@@ -66,6 +67,7 @@ class Host:
         pending = {"services": service_outcomes.list_services([self.row]), "notification": notification}
         with mock.patch.object(service_reloads, "sleep", self.pauses.append), messages.hold() as reported:
             result = service_reloads.reload(pending, run_step, self.manage, settling_time, self.check_mode)
+        self.reported = reported
         self.warnings = [message.cause for message in reported]
         return service_outcomes.evaluate(self.row, notification, service_outcomes.read_round(result["observed"]))
 
@@ -235,11 +237,18 @@ def test_a_reload_must_be_passed_on_at_every_level():
 
 
 @pytest.mark.parametrize("name", [PART, "db@main"])
-def test_naming_the_part_ends_the_warning(name):
-    host = Host("reload", {"db": ["active"], name: ["active"]})
-    host.statuses[PART] = ["active"]
+def test_naming_the_part_ends_the_problem(name):
+    host = Host("reload", {"db": ["active"]})
+    host.statuses.update({name: ["active"], PART: ["active"]})
     host.properties = {"db": {"Type": "oneshot", "ConsistsOf": PART}, name: {"Id": PART}}
-    host.notify()
+
+    def notify():
+        host.notified.clear()
+        host.notify()
+        messages.report(*host.reported)
+
+    run = problem_ends.call(notify)
+    problem_ends.check("service-part-not-notified", run, "name it in", lambda _: host.row["reload"].append(name))
 
     assert host.notified == [("db", "reloaded"), (name, "reloaded")]
     assert (host.warnings, host.notification["not_notified"]) == ([], {})

@@ -304,7 +304,7 @@ def test_a_due_key_that_the_inventory_lacks_is_named_and_provisioning_warns(site
     site.rotate()
     assert site.roles.warnings == []
 
-    advance(23)
+    advance(17)
     site.rotate()
     warning, of_crl = site.roles.warnings
     assert item["key"] in warning and "not in keyops_keys" in warning
@@ -792,13 +792,13 @@ def test_a_bought_certificate_is_archived_before_it_is_due_and_without_a_csr(sit
     assert not site.provision(item)["changed"], "the archive record has the certificate"
 
 
-def test_a_bought_certificate_of_another_key_is_not_installed(site, advance, tmp_path):
+def test_a_bought_certificate_of_another_key_is_not_installed(site, advance, tmp_path, reported):
     item = site.item("www", reuse_key=True)
     site.provision(item)
     old = read_certificate(item)
     path, _bought = buy_certificate(site, item, csr=create_csr(tmp_path, "other"))
-    result = site.rotate(item)
-    assert not result.get("failed") and any(str(path) in warning for warning in result["warnings"])
+    assert not site.rotate(item).get("failed")
+    assert "unusable-supplied-certificate" in [message.id for message in reported]
     advance(17)
     assert site.rotate(item)["error_class"] == "CertificateRefused"
     assert read_certificate(item) == old and path.exists()

@@ -1,0 +1,107 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Report the problems of the declared keys that a run leaves as they are, although they need a person by now.
+
+A plan's own messages are advice, because a plan may change while the run proceeds. These functions are called once the
+run has nothing more to do for a key. An incident reports none of this, so that it can end.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from ....module_utils._base import messages, remedies
+from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.messages import Message
+from ....module_utils._base.playbook_names import ROTATE
+from ....module_utils._base.remedies import Remedy, offer
+from ..._ansible import late_warnings, run_notes
+from ..._certificates.due_reasons import Check
+from ..._state.ledger import observed_standing
+from .planned_keys import PlannedKey
+from .rotation_state import RotationState
+
+#: The checks that only the operator's own input fails.
+_REQUESTED = (Check.GENERATED_BEFORE, Check.ALGORITHM, Check.INSTALLED_BEFORE)
+#: The advice that explains why a due key stays.
+_OBSTACLES = ("renewal-would-not-help", "key-selected-by-id")
+
+
+def report_left_out(state: RotationState, key: PlannedKey, finding: str) -> None:
+    """Report an overdue key of a run without renewals. A later call that renews takes that over."""
+    remedy = offer(f"Run {ROTATE.playbook}, and schedule it", "run", playbook="rotate")
+    message = Message("renewal-overdue", f"{key.key} is overdue for renewal: {finding}", remedy, key.key)
+    late_warnings.report_unless_noted(_name_attempt(state, key.key), message, state.host.name)
+
+
+def note_attempts(state: RotationState) -> None:
+    """Note the overdue keys that a run with renewals has planned."""
+    for key in state.planned.values():
+        if key.plan.is_overdue:
+            run_notes.add(_name_attempt(state, key.key), "planned")
+
+
+def report_waiting(state: RotationState, key: PlannedKey, remedy: Remedy) -> None:
+    """Report a key whose successor waits for a certificate from the operator, if it is overdue."""
+    if key.plan.is_overdue and not state.criteria.compromised:
+        cause = f"{key.key} is overdue: {key.plan.describe_reasons()}. Its successor waits: {key.row['problem']}"
+        messages.report(Message("renewal-overdue", escape_controls(cause), remedy, key.key))
+
+
+def report_idle(state: RotationState, key: PlannedKey) -> None:
+    """Report a key without a next step, if it is overdue, was asked for, or has lost its certificate."""
+    progress = state.progress.of(key.key)
+    if state.criteria.compromised or progress.is_withheld or (progress.is_replaced and state.host.check_mode):
+        return
+    problem = _explain_unrenewed(key) or _explain_missing_certificate(state, key)
+    topic = f"renewal of {key.key} on {state.host.name}"
+    if problem is None:
+        if progress.is_replaced:
+            run_notes.add(topic, "done")
+    elif state.params["previous"] is None:
+        messages.report(problem)
+    else:  # a later pass may renew it, once its CA has changed (ca_passes.py)
+        late_warnings.report_unless_noted(topic, problem, state.host.name)
+
+
+def _explain_unrenewed(key: PlannedKey) -> Message | None:
+    plan = key.plan
+    obstacles = [message for message in plan.messages if message.id in _OBSTACLES]
+    causes = [message.cause for message in obstacles]
+    offered = [message.remedy for message in obstacles]
+    if plan.problem:  # it fails only the next run, because this one has renewed the certificate
+        causes.append(plan.problem.cause)
+        offered.append(plan.problem.remedy)
+    if not causes:
+        return None
+
+    cause = ". ".join(text.removesuffix(".") for text in causes)
+    if plan.is_overdue:
+        return Message("renewal-overdue", f"{cause}. It is overdue", _join(offered), key.key)
+    is_ca = key.inspected.options.is_ca or key.row["usage"] == "certificate_signing"  # it changes only if it is named
+    if not is_ca and any(reason.check in _REQUESTED for reason in plan.reasons):
+        return Message("requested-renewal-not-done", cause, _join(offered), key.key)
+    return None
+
+
+def _explain_missing_certificate(state: RotationState, key: PlannedKey) -> Message | None:
+    """Return the problem of a key that has had a certificate. One that awaits its first has none."""
+    advice = next((message for message in key.plan.messages if message.id == "certificate-not-installed"), None)
+    if advice is None or state.host.vault is None:
+        return None
+    observed = observed_standing.find_key(state.host.vault, state.host.name, key.key)
+    certified_key = observed.certificate.key_id if observed.certificate else observed.certified_key
+    if certified_key != key.row["key_id"]:
+        return None
+    return Message("certificate-lost", f"{advice.cause}, although the key has had one", advice.remedy, key.key)
+
+
+def _join(offered: Iterable[Remedy]) -> Remedy:
+    distinct = [remedy for remedy in dict.fromkeys(offered) if remedy.text]
+    return Remedy(". ".join(remedy.text for remedy in distinct), tuple(remedies.list_steps(distinct)))
+
+
+def _name_attempt(state: RotationState, key: str) -> str:
+    return f"attempt to renew {key} on {state.host.name}"
