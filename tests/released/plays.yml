@@ -35,6 +35,9 @@ differences:
   - test: tests/integration/archive/test_application_keys.py::test_the_log_and_the_hook_name_what_was_not_archived
     fails_with: enc-*.pem
     corrects: A job did not tell its hook of a key behind a link, which was not archived.
+  - test: molecule/people
+    fails_with: person-no-longer-listed
+    corrects: A run passed although a person whose row had vanished kept valid certificates.
   - test: molecule/data_recovery
     fails_with: data-left-encrypted
     corrects: A case was sealed and passed, although some of its data was still encrypted.

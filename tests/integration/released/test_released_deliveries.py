@@ -30,9 +30,11 @@ pytestmark = SINCE_1_5
 def test_an_upgrade_issues_revokes_and_withdraws_nothing(load: Load, state: str) -> None:
     old = load(f"person-{state}")
     before = (list_issued(old), list_revoked(old), list_on_station(old, "*"))
-    old.play("people")
+    outcome = old.try_play("people")
+    assert not outcome.has_failed_task, outcome.message
+    assert [problem.id for problem in outcome.problems] == ["delivered-keys-not-in-vault"] * (state == "forgotten")
     assert (list_issued(old), list_revoked(old), list_on_station(old, "*")) == before
-    assert not old.play("people").changed
+    assert not old.play("people", succeeds=outcome.succeeded).changed
 
 
 def test_an_interrupted_delivery_releases_a_file_for_each_key(load: Load) -> None:
@@ -125,7 +127,7 @@ def test_the_keys_of_an_expired_delivery_stay_the_persons(load: Load) -> None:
 def test_keys_that_a_restored_vault_lacks_are_named_and_not_replaced_again(load: Load) -> None:
     old = load("person-forgotten")
     issued = list_issued(old)
-    assert "anna: the vault lacks keys" in old.play("people").screen
+    assert "anna: the vault lacks keys" in old.play("people", succeeds=False).screen
     assert list_issued(old) == issued
     assert not list_on_station(old, "certificates")
 

@@ -114,7 +114,8 @@ def test_a_lost_device_includes_the_keys_that_a_merge_has_brought_back(staff_sit
 
     def give_order(_problem):
         outcome = run(staff_site, "people", **order)
-        assert outcome.succeeded, outcome.message
+        assert not outcome.has_failed_task, outcome.message
+        assert [problem.id for problem in outcome.problems] == ["unknown-working-directory"]
 
     if is_repeated:
         printed = f"at once with keyops_people_lost_device={person.id}"
