@@ -101,6 +101,7 @@ def _report(task: ControllerTask[protocol.Options]) -> TaskResult:
             *status_findings.find_missing_keys(status["differences"], certificates.rows, survey, items),
             *overwrite_findings.find_recorded(task.vault, survey, events, hosts, items, task.inventory),
             *status_findings.find_unusable_certificates(certificates.rows, items),
+            *status_findings.find_expired_crls(certificates.expired_crls, items),
             *status_findings.find_exposed_volumes(volumes),
             *delivery_findings.find_expired(delivered),
             *status_findings.find_unreliable_groups(survey, task.params["recovery_groups"], times.now()),

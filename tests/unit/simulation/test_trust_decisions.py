@@ -181,6 +181,23 @@ def test_the_ca_of_a_member_that_is_down_renews_its_crl_and_the_status_names_it(
     assert "OLD CRL" not in fleet.run("status").screen
 
 
+def test_both_reports_fail_for_an_expired_crl_in_a_members_file(fleet, monkeypatch):
+    fleet.run("apply")
+    later = times.now() + datetime.timedelta(days=31)
+    monkeypatch.setattr(times, "now", lambda: later)
+
+    fleet.run("status", "KL053")
+    fleet.run("audit", "KL053")
+    declared = fleet.members[0].copy()
+    fleet.members[0].update(key=f"{declared['key']}.other", state="absent")
+    assert "KL063" in fleet.run("status", "KL0").screen
+
+    fleet.members[0].clear()
+    fleet.members[0].update(declared)
+    fleet.run("apply")
+    fleet.run("status")
+
+
 def test_an_item_limits_its_file_to_one_ca(fleet):
     member = fleet.members[0]
     member["crl_ca"] = {"host": "ca1", "certificate": fleet.issuing["certificate"]}

@@ -4,8 +4,8 @@
 
 """Find the CRLs that have expired or soon will.
 
-A CRL can be signed without the vault, so a date in the vault may be outdated. Only a CRL that this audit has read can
-have a severity above ``medium``.
+A CRL can be signed without the vault, so a date in the vault may be outdated. Only a CRL that this audit has read, or
+one in a ``crl_file``, which only runs write, can have a severity above ``medium``.
 """
 
 from __future__ import annotations
@@ -19,10 +19,10 @@ from ....module_utils._pki.ca import crl_dates
 from ....module_utils._protocol.archive_status import CaRow
 from ....module_utils._protocol.revoked_certificates import CaDates
 from ..._certificates import due_dates
-from ..._state.ledger import certificates_in_use
+from ..._state.ledger import certificates_in_use, member_crls
 from ..._state.ledger.certificates_in_use import CertificateInUse, names_crl
 from ..._state.ledger.entries import observed_keys
-from ..._state.ledger.observed_standing import NotedStates
+from ..._state.ledger.observed_standing import WITHDRAWN, NotedStates
 from ..._state.vault.contract import Vault
 from ..host_survey.survey import ObservedKey
 from ..status import certificate_states
@@ -44,18 +44,39 @@ def find(
     Args:
         ca_files: By key identifier, the dates in the files of the CAs on the controller.
     """
-    in_use = [*certificates_in_use.list_on_hosts(recorded, NotedStates(vault, recorded)), *delivered]
+    noted = NotedStates(vault, recorded)
+    in_use = [*certificates_in_use.list_on_hosts(recorded, noted), *delivered]
     by_file: dict[str, list[CertificateInUse]] = {}  # under "", those of all other CAs
     for certificate in in_use:
         ca_id = certificate.cas.ca_id
         by_file.setdefault(ca_id if ca_id in ca_files else "", []).append(certificate)
 
     used = _find_crl_issuers(keys, in_use)
-    findings: list[Finding] = []
+    findings = list(_find_expired_files(keys, recorded, noted))
     for ca_id, issued in by_file.items():
         for ca in certificate_states.describe_cas(vault, issued):
             findings += _evaluate(ca, ca_files.get(ca_id), ca["name"] in used)
     return findings
+
+
+def build_expired_file_finding(host: str, location: str, expiry: str, is_declared: bool) -> Finding:
+    """Build the finding that a key's ``crl_file`` has an expired CRL, so that its service rejects that CA's peers."""
+    kind = finding_kinds.CRL_EXPIRED if is_declared else finding_kinds.UNDECLARED_CRL_DUE
+    return Finding(kind, host, location, detail=f"a CRL in its crl_file expired on {expiry}", severity="high")
+
+
+def _find_expired_files(
+    keys: Sequence[ObservedKey], recorded: Mapping[str, observed_keys.ObservedKeys], noted: NotedStates
+) -> Iterator[Finding]:
+    """Yield a finding for each declared ``crl_file`` that was last seen with a CRL that has now expired."""
+    now = times.now()
+    members = {key.host for key in keys if key.declared.options.get("crl_file")}
+    declared = {(key.host, key.location) for key in keys}
+    for host in sorted(members):
+        for location, observed in recorded[host].items():
+            expiry = member_crls.find_expiry(observed, now)
+            if expiry and (host, location) in declared and noted.find_state(host, observed) != WITHDRAWN:
+                yield build_expired_file_finding(host, location, expiry, is_declared=True)
 
 
 def _evaluate(ca: CaRow, in_files: CaDates | None, is_used: bool) -> Iterator[Finding]:

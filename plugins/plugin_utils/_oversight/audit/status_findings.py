@@ -22,7 +22,7 @@ from ..._custody.recoverability.survey import Survey
 from ..._state.ledger.differences import Cause
 from ..status import certificate_states, volume_states
 from ..status.undeclared_items import InventoryItems
-from . import accepted_findings, agent_findings, archive_findings
+from . import accepted_findings, agent_findings, archive_findings, crl_findings
 from . import finding_kinds as kinds
 from .accepted_findings import Acceptance
 from .fleet_facts import AuditTime, Finding
@@ -75,6 +75,12 @@ def find_unusable_certificates(installed: Iterable[InstalledRow], items: Invento
         if kind is kinds.CERTIFICATE_EXPIRED and not items.declares(row["host"], row["key"]):
             kind = kinds.UNDECLARED_CERTIFICATE_EXPIRED
         yield Finding(kind, row["host"], row["key"], row["key_id"] or "", f"its certificate is {row['state']}")
+
+
+def find_expired_crls(expiries: Mapping[tuple[str, str], str], items: InventoryItems) -> Iterator[Finding]:
+    """Yield a finding for each ``crl_file`` with an expired CRL. ``expiries`` is by host and key."""
+    for (host, location), expiry in expiries.items():
+        yield crl_findings.build_expired_file_finding(host, location, expiry, items.declares(host, location))
 
 
 def find_alarms(reasons: Mapping[str, str], survey: Survey) -> Iterator[Finding]:

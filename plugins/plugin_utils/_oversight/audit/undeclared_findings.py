@@ -14,13 +14,13 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from ....module_utils._base.formats import times
-from ..._state.ledger import standing, undeclared_keys
+from ..._state.ledger import member_crls, standing, undeclared_keys
 from ..._state.ledger.entries import observed_keys
 from ..._state.ledger.undeclared_keys import Coverage, UndeclaredKey
 from ..._state.vault.contract import Vault
 from ..host_survey.host_rows import parse_timestamp
 from ..host_survey.survey import HostSurvey
-from . import finding_kinds
+from . import crl_findings, finding_kinds
 from .fleet_facts import Finding, ObservedVault
 
 
@@ -43,9 +43,18 @@ def add(
         remaining = [key for key in keys if host.noted_files.get(key.location) is not False]
         findings += _find_lost(host, keys, existing_ids | observed.banned)  # a banned key is never lost
         findings += _find_expired(host, remaining)
-        for location, detail in undeclared_keys.describe_due_crls(vault, remaining).items():
-            findings.append(Finding(finding_kinds.UNDECLARED_CRL_DUE, host.name, location, detail=detail))
+        findings += _find_outdated_crls(vault, host.name, remaining)
     return replace(observed, findings=(*observed.findings, *findings), unsearched_ids=frozenset(unsearched_ids))
+
+
+def _find_outdated_crls(vault: Vault, host: str, keys: Sequence[UndeclaredKey]) -> Iterator[Finding]:
+    observed = {key.location: key.observed for key in keys}
+    for location, detail in undeclared_keys.describe_due_crls(vault, keys).items():
+        expiry = member_crls.find_expiry(observed[location], times.now())
+        if expiry:
+            yield crl_findings.build_expired_file_finding(host, location, expiry, is_declared=False)
+        else:
+            yield Finding(finding_kinds.UNDECLARED_CRL_DUE, host, location, detail=detail)
 
 
 def _find_lost(

@@ -48,6 +48,7 @@ class CertificateReport:
         undeclared: Those that need attention, and whose keys no item declares, each with its key's manager.
         actionable: The summary without these, and without the CRLs that only they need. Playbooks can act on it.
         former: The certificates of vanished keys that are still valid.
+        expired_crls: By host and key, when a CRL in its ``crl_file`` has expired.
         refused: The keys whose next certificate the last run has refused.
     """
 
@@ -56,6 +57,7 @@ class CertificateReport:
     undeclared: list[tuple[InstalledRow, ManagedKey]]
     actionable: CertificateSummary
     former: Sequence[FormerCertificate] = ()
+    expired_crls: Mapping[tuple[str, str], str] = field(default_factory=dict)
     refused: Sequence[ManagedKey] = ()
 
 
@@ -75,6 +77,7 @@ class _RecordedKeys:
     issued: list[InstalledRow] = field(default_factory=list)
     former_ca: list[InstalledRow] = field(default_factory=list)
     outdated_crls: list[InstalledRow] = field(default_factory=list)
+    expired_crls: dict[tuple[str, str], str] = field(default_factory=dict)
     unchecked: list[InstalledRow] = field(default_factory=list)
     refused: list[InstalledRow] = field(default_factory=list)
     requests: dict[tuple[str, str], HeldRequest] = field(default_factory=dict)
@@ -109,7 +112,8 @@ def read_report(
     cas = describe_cas(vault, [*certificates_in_use.list_on_hosts(keys_by_host, noted), *delivered])
     report = _build_report(vault, keys, held, cas, delivered, items)  # 3
     in_service = {host: observed for host, observed in keys_by_host.items() if host not in noted.out_of_service}
-    return replace(report, former=vanished_keys.find_certificates(vault, in_service))  # 4
+    former = vanished_keys.find_certificates(vault, in_service)  # 4
+    return replace(report, former=former, expired_crls=keys.expired_crls)
 
 
 def _read_keys(
@@ -141,6 +145,8 @@ def _read_keys(
                 found.refused.append(row)
             if crls.is_lacking(observed, now):
                 found.outdated_crls.append(row)
+            if expiry := member_crls.find_expiry(observed, now):
+                found.expired_crls[host, key] = expiry
             if observed.has_services and items.is_unchecked(host, key):
                 found.unchecked.append(row)
     found.rows.sort(key=lambda row: row["expires"] or "")

@@ -117,6 +117,12 @@ def _find_lacking(entries: Sequence[CrlEntry], ca_id: str, listed: Collection[in
     return {ca_id for entry in entries if entry["ca_id"] == ca_id and int(entry["serial"], 16) not in listed}
 
 
+def find_expiry(observed: ObservedKey, now: datetime.datetime) -> str | None:
+    """Return when the first CRL in a key's ``crl_file`` has expired, or None if all are valid."""
+    expiries = [dates["next_update"] for dates in observed.crls.values() if dates["next_update"]]
+    return min((expiry for expiry in expiries if times.parse(expiry) <= now), default=None)
+
+
 class CurrentCrls:
     """The latest CRLs that the CAs of some members have reported."""
 
@@ -129,9 +135,9 @@ class CurrentCrls:
 
     def is_lacking(self, observed: ObservedKey, now: datetime.datetime) -> bool:
         """Return whether a key's file has a CRL that has expired, or that its CA has replaced."""
+        if find_expiry(observed, now):
+            return True
         for ca_id, dates in observed.crls.items():
-            if dates["next_update"] and times.parse(dates["next_update"]) <= now:
-                return True
             latest = self._dates[ca_id]["this_update"] if ca_id in self._dates else ""
             if latest and times.parse(dates["this_update"]) < times.parse(latest):
                 return True

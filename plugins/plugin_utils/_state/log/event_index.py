@@ -48,7 +48,7 @@ class Selection:
     Attributes:
         name: Identifies the rule. An index that was built with another rule is ignored.
         may_select: Returns False for the bytes of an event that need not be parsed.
-        collect_key_ids: Returns the key IDs to remember of an event, which is then not read again unless it is selected.
+        collect_key_ids: Returns the key IDs to remember of an event, even if that is not selected.
     """
 
     name: str
