@@ -277,7 +277,7 @@ def test_a_stolen_identity_is_removed(fleet, index):
     recipient = fleet.recipients[index]
     assert fleet.key_ids[index][:16] in fleet.run("status", keyops_find=recipient).screen
     report = fleet.run("compromise", keyops_compromised_keys=[fleet.key_ids[index]], keyops_reason="stolen").screen
-    assert f"is encrypted to {recipient}" in report and "Nothing." not in report
+    assert f"is encrypted to {recipient}" in report.partition("Advice, which")[2]
     assert "sops rotate with the new identity" in report
     assert set(secrets) - set(list_secrets(fleet.path)) == {secrets[index]}
     assert len(fleet.recipients) == 2 - index
