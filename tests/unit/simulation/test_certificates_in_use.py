@@ -174,7 +174,7 @@ def test_a_chain_to_a_stolen_root_is_replaced_once_although_its_intermediate_sta
     deliver(fleet, "people")
     clock.advance(days=1)
     stolen = shutil.copy(fleet.root["certificate"], fleet.directory)
-    fleet.run("compromise", keyops_compromised_certificate=stolen, keyops_reason="theft")
+    fleet.run("compromise", "from a stolen CA", keyops_compromised_certificate=stolen, keyops_reason="theft")
     fleet.run("rotate")
     earlier = set(fleet.directory.glob("web2/state/people/files/*"))
 

@@ -90,11 +90,10 @@ def test_compromise_of_one_host_updates_the_others(fleet):
 
 
 @pytest.mark.full
-def test_retire_host_says_how_the_members_get_the_crl(fleet, tmp_path):
+def test_retire_host_gives_the_members_the_crl(fleet, tmp_path):
     fleet.run("provision")
     retired = shutil.copy(fleet.members[1]["certificate"], tmp_path)
-    assert "run rotate" in fleet.run("retire_host", keyops_host="web2", keyops_reason="scrapped").screen
-    fleet.run("rotate", limit="web1")
+    fleet.run("retire_host", keyops_host="web2", keyops_reason="scrapped")
     assert "certificate revoked" in fleet.verify(retired)
 
 
