@@ -400,6 +400,7 @@ PLAIN_READS = {
     "chosen_certificates.find_ends": {"operations"},
     "chosen_certificates.read_claims": {"operations"},
     "departures.list_unfinished": {"people"},
+    "departures.list_with_open_steps": {"people"},
     "engine_mounts.read": {"_certificates"},
     "entry_issuers.read": {"status"},
     "file_form_notes.read": {"_tasks"},

@@ -14,8 +14,7 @@ from collections.abc import Collection
 
 from ....module_utils._base.locations.location import KeyLocation
 from ..vault.contract import Vault
-from . import certificate_standing, standing, unexpired_certificates
-from .certificate_chains import Leaf
+from . import revocable_certificates, standing, unexpired_certificates
 from .entries import owner_notes
 from .key_evidence import KeyEvidence
 from .owner_spellings import normalize
@@ -31,10 +30,7 @@ def find(vault: Vault, host: str, owners: Collection[str]) -> dict[str, str]:
     key_ids -= standing.find_banned(vault, key_ids)
 
     unexpired = unexpired_certificates.read(vault, evidence.archives, key_ids)
-    issued = [certificate for certificate in unexpired if not certificate.description["self_signed"]]
-    revoked = certificate_standing.find_directly_revoked(vault, [Leaf(certificate.der) for certificate in issued])
-    digests = {leaf.digest for leaf in revoked}
-    valid_ids = {certificate.key_id for certificate in issued if certificate.digest not in digests}
+    valid_ids = {certificate.key_id for certificate in revocable_certificates.select(vault, unexpired)}
     return {key_id: owners_by_key[key_id] for key_id in sorted(valid_ids)}
 
 

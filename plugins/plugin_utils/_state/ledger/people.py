@@ -42,6 +42,11 @@ class People:
         """Return the path of a person's note in a newer format. With one, their state here is out of date."""
         return person_notes.find_own(person_id, self.newer) if self.newer else None
 
+    @staticmethod
+    def find_person_of_note(path: str, person_ids: Iterable[str]) -> str | None:
+        """Return the one of these IDs in whose series a note is stored."""
+        return next((person_id for person_id in person_ids if person_notes.find_own(person_id, [path])), None)
+
     def build_new(self, person_id: str) -> Person:
         """Return the state of a person who is not in ``by_id``."""
         return person_notes.build_new(person_id, self.damaged)

@@ -28,8 +28,7 @@ from ....module_utils._pki.disks import locations
 from ....module_utils._protocol.incidents import IncidentOptions
 from ..._custody.owners import certified_names
 from ..._custody.owners.declared_owners import OwnedItem
-from ..._state.ledger import certificate_standing, owner_names, owner_spellings, standing
-from ..._state.ledger.certificate_chains import Leaf
+from ..._state.ledger import owner_names, owner_spellings, revocable_certificates, standing
 from ..._state.ledger.commands import format_command, format_variable
 from ..._state.ledger.entries import departures
 from ..._state.ledger.entries.owner_notes import SUCCESSOR_SUFFIX
@@ -158,7 +157,7 @@ class Departure:
         selected = owner_keys.select(known, (), self.owner, former_owners)
         uncovered = _find_uncovered(known, selected, self.owner)
         candidates = [*selected.certificates, *(certificate for _owner, certificate in uncovered)]
-        valid = _select_revocable(self.vault, candidates)
+        valid = revocable_certificates.select(self.vault, candidates)
         spared = {**self._spare_servers(known, selected, ()), **_spare_all_servers_and_cas(known, selected)}
 
         steps = []
@@ -340,14 +339,6 @@ def resolve_owner(vault: Vault, name: str, items: Sequence[OwnedItem], hosts: Co
 
 def _find_uncovered(known: KnownKeys, selected: OwnerKeys, owner: str) -> list[tuple[str, Certificate]]:
     return owner_keys.list_related(known, selected) + owner_keys.list_same_address(known, selected, owner)
-
-
-def _select_revocable(vault: Vault, certificates: Sequence[Certificate]) -> list[Certificate]:
-    """Return the certificates that a CA has issued, and that are not revoked."""
-    issued = [certificate for certificate in certificates if not certificate.description["self_signed"]]
-    revoked = certificate_standing.find_directly_revoked(vault, [Leaf(certificate.der) for certificate in issued])
-    digests = {leaf.digest for leaf in revoked}
-    return [certificate for certificate in issued if certificate.digest not in digests]
 
 
 def _spare_all_servers_and_cas(known: KnownKeys, selected: OwnerKeys) -> dict[str, str]:

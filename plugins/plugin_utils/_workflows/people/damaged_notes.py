@@ -14,7 +14,6 @@ from ....module_utils._base import messages
 from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import offer
 from ..._state.ledger.commands import format_option
-from ..._state.ledger.entries import person_notes
 from .people_run import PeopleRun
 
 
@@ -22,7 +21,7 @@ def report_or_supersede(run: PeopleRun) -> None:
     """Report each damaged note, except those of another station's people and those of confirmed ones."""
     people = run.observed.people
     for path in sorted(set(people.damaged) - set(people.newer)):
-        person_id = next((known for known in run.everyone if person_notes.find_own(known, [path])), None)
+        person_id = people.find_person_of_note(path, run.everyone)
         if person_id is None:
             cause = f"the note {path} in the vault is damaged, and no row or earlier note shows whose it is"
             remedy = offer("Restore the rows that were removed from the list", "investigate")
