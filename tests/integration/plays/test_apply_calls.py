@@ -57,6 +57,21 @@ def test_only_a_key_that_no_call_declares_is_reported(project):
     assert expiries["blog"] > expiries["forgotten"]
 
 
+@pytest.mark.full
+@pytest.mark.needs("faketime")
+def test_an_overdue_key_that_a_later_call_of_rotate_renews_is_no_problem(project):
+    def build_call(role, name):
+        item = {"key": f"{project.keys}/{name}.key", "purpose": "tls_client", "names": [f"{name}.example.com"]}
+        return {"ansible.builtin.include_role": {"name": f"keyops.lifecycle.{role}"}, "vars": {"keyops_keys": [item]}}
+
+    calls = [build_call(role, name) for role in ("provision", "rotate") for name in ("shop", "blog")]
+    project.play(tasks=calls).require_success()
+    project.days_later = 80
+
+    assert project.play(tasks=calls[:2]).require_failure().count("(renewal-overdue)") == 2
+    project.play(tasks=calls).require_success()
+
+
 def test_a_second_item_for_a_path_changes_nothing_and_later_calls_go_on(project):
     rescued = {"block": [include_site("shop", names=["other.example.com"])], "rescue": [include_site("blog")]}
 

@@ -4,6 +4,8 @@
 
 """A nightly run needs no access to a host on which it has no work."""
 
+from pathlib import Path
+
 import pytest
 from plays import story
 from plays.project import Project
@@ -31,6 +33,15 @@ def test_archive_needs_neither_the_connection_nor_the_password_of_a_host_without
     }
 
     project.run("archive").require_success()
+
+
+@pytest.mark.full
+def test_archive_fails_at_its_end_for_a_lost_key_without_an_item(project):
+    (item,) = project.hosts["web1"].pop("keyops_keys")
+    project.hosts["web1"]["keyops_keys"] = []
+    Path(item["key"]).unlink()
+
+    assert project.run("archive").require_failure().count("(lost-key-without-item)") == 1
 
 
 @pytest.mark.full(except_first=1)

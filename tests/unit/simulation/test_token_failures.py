@@ -197,8 +197,30 @@ def test_key_without_a_label_in_its_uri_is_renewed(world):
 
     world.clock.advance(days=80)
     outcome = play(world, "rotate", keyops_rotate_before=world.clock.now().strftime("%Y-%m-%dT%H:%M:%SZ"))
-    assert outcome.succeeded and "Replace id= in its URI with object=" in outcome.screen
+    (problem,) = outcome.problems
+    assert problem.id == "requested-renewal-not-done" and "Replace id= in its URI with object=" in problem.text
     assert Path(item["certificate"]).read_text() != certificate
+
+
+@pytest.mark.full
+def test_key_with_id_is_a_problem_once_its_cryptoperiod_is_overdue(world):
+    host = add_host(world, TOKEN_TLS_KEY)
+    item = host.items[TOKEN_TLS_KEY]
+    by_label = item["key"]
+    item["key"] = by_label.replace("?", ";id=%01?")
+    assert play(world, "provision").succeeded
+    policy = {"usages": {item["usage"]: {"originator_usage_period": "30d"}}}
+
+    world.clock.advance(days=22)
+    outcome = play(world, "rotate", keyops_policy=policy)
+    assert outcome.succeeded and "Remove id= from its URI" in outcome.screen
+
+    world.clock.advance(days=5)
+    (problem,) = play(world, "rotate", keyops_policy=policy).problems
+    assert problem.id == "renewal-overdue" and "Remove id= from its URI" in problem.text
+
+    item["key"] = by_label
+    assert play(world, "rotate", keyops_policy=policy).succeeded
 
 
 @pytest.mark.full
