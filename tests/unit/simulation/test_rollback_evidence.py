@@ -221,3 +221,21 @@ def test_a_rotation_names_what_it_records_after_an_accepted_rollback(jobs, knows
     assert ("lost or rewritten" in outcome.screen) is not knows_lost_head
     assert ("already accepted" in outcome.screen) is not knows_lost_head
     assert '"recorded"' not in jobs.succeed("rotate").output
+
+
+@pytest.mark.parametrize("playbook", ["archive", "apply"])
+def test_a_rollback_that_only_receipts_show_is_a_problem_unless_it_is_accepted(jobs, playbook):
+    host = jobs.world.add_host("mail")
+    jobs.succeed("provision")
+    jobs.back_up()
+    host.add_item("old-files")
+    jobs.succeed("provision")
+    jobs.restore()
+
+    outcome = jobs.play(playbook)
+
+    assert {problem.id for problem in outcome.problems} == {"vault-rolled-back"}, outcome.screen
+    assert "keyops_accept_rollback" in outcome.message and not outcome.has_failed_task
+    jobs.restore()
+    jobs.succeed("merge", keyops_accept_rollback="disk failure")
+    jobs.succeed(playbook)

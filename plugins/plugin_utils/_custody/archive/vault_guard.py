@@ -339,7 +339,9 @@ def report_lost_heads(vault: Vault, heads: Sequence[tuple[object, str]]) -> None
     if not lost:
         return
     accepted_number = acceptances.find_accepted_number(vault)
-    if lost[-1].number <= accepted_number and not known_heads.list_doubts(vault):
+    doubts = known_heads.list_doubts(vault)
+    messages.report(*doubts)  # the receipts may be the first evidence that this run has
+    if lost[-1].number <= accepted_number and not doubts:
         return
 
     more = f" and {len(lost) - 1} more" if len(lost) > 1 else ""
@@ -347,6 +349,11 @@ def report_lost_heads(vault: Vault, heads: Sequence[tuple[object, str]]) -> None
         f"this host's receipts refer to events that are not in this vault's log (event {lost[0].number}{more}): the "
         "vault has lost or rewritten part of its log, or the keys were archived in a different vault"
     )
+    if not accepted_number and not any(doubt.id == "vault-rolled-back" for doubt in doubts):
+        text = "Run the playbook merge with any newer copy and -e keyops_accept_rollback=REASON"
+        merge = offer(text, "run", playbook="merge", keyops_vault_copy="FILE", keyops_accept_rollback="REASON")
+        messages.report(Message("vault-rolled-back", cause, merge, place=vault.address))
+        return
     if accepted_number:
         cause += ". This is expected if their loss is the one that was already accepted"
     messages.report(Message("receipts-name-missing-events", cause, place=_get_location(vault)))

@@ -18,8 +18,8 @@ ENTRIES = (
     Entry(
         "evidence-not-examined",
         Kind.ADVICE,
-        "A file that is not a key's own certificate or CSR could not be read. If a key's usage depends on it, that "
-        "key is refused",
+        "A file that is not a key's own certificate or CSR could not be read. A key whose usage nothing confirms is "
+        "refused",
     ),
     Entry(
         "refused-keys-skipped",
@@ -52,7 +52,8 @@ ENTRIES = (
     Entry(
         "receipts-name-missing-events",
         Kind.ADVICE,
-        "A host's receipts name events that the vault's log lacks",
+        "A host's receipts name lost events of a vault for whose rollback the run fails already, or you have accepted "
+        "one",
         "Check it with lifecycle_log_info and against copies kept elsewhere",
     ),
     Entry(

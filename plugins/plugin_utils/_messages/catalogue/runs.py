@@ -72,8 +72,7 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "unusable-connection-settings",
         Kind.ADVICE,
-        "A host declares no keys and cannot be reached with this run's connection settings, so the run has no work "
-        "there",
+        "A host declares no keys, so the run has no work there. It lacks the connection settings to look for others",
     ),
     Entry(
         "sudo-requires-tty",

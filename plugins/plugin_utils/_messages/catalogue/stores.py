@@ -56,7 +56,7 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "lost-traditional-format",
         Kind.ADVICE,
-        "A rewritten key file is standard PKCS#8, because its traditional format cannot hold the new key or its "
+        "A rewritten key file is standard PKCS#8, since a traditional format cannot hold the key, its usage or its "
         "encryption",
     ),
     Entry(
