@@ -14,5 +14,6 @@ breaking_changes:
     A run also fails at its end if a file has lost its extended attribute or SELinux type, if a CA has signed a renewal against an enforced rule of your
     policy, or if ``apply`` cannot recover a requested key to its destination. Follow the printed remedy; for the CA, ``enforce: false`` keeps the warning.
 bugfixes:
+  - apply, archive - A run fails at its end if only a host's receipts show that the vault was rolled back.
   - >-
     apply - ``lost: replace`` gives up a lost age identity for good, also in a file whose identity in use is post-quantum or a plugin's.

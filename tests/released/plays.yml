@@ -8,6 +8,15 @@ private_names: {}
 
 # The tests and scenarios that must fail (README.md).
 differences:
+  - test: tests/integration/plays/test_schedule_timers.py::test_a_calendar_date_that_never_comes_is_only_a_warning
+    fails_with: timer-never-starts
+    corrects: A run passed although it had scheduled a job that never starts.
+  - test: tests/integration/plays/test_role_keys.py::test_several_roles_share_the_fact_of_recipients_and_are_warned_of_a_common_key
+    fails_with: roles-share-key
+    corrects: A play passed although each of two roles undid the other's work on a key.
+  - test: tests/integration/archive/test_import_keys.py::test_an_old_archive_is_imported_and_an_owner_gets_every_key_back
+    fails_with: import-has-dual-use-keys
+    corrects: An import passed although it had left out keys that decrypt data.
   - test: tests/integration/openbao/test_openbao_privileges.py::test_the_vault_says_how_its_keys_are_opened
     fails_with: vault-readme-not-written
     corrects: A run passed although it could not store the instructions for a recovery without this software.
