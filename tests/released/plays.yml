@@ -8,6 +8,12 @@ private_names: {}
 
 # The tests and scenarios that must fail (README.md).
 differences:
+  - test: tests/integration/plays/test_apply_short.py::test_two_calls_replace_the_due_key_and_warn_last_of_a_key_without_an_item
+    fails_with: undeclared-key-overdue
+    corrects: A run passed although the certificate of a key without an item was overdue.
+  - test: tests/integration/plays/test_apply_calls.py::test_only_a_key_that_no_call_declares_is_reported
+    fails_with: undeclared-key-overdue
+    corrects: A run passed although the certificate of a key without an item was overdue.
   - test: tests/integration/plays/test_schedule_timers.py::test_a_calendar_date_that_never_comes_is_only_a_warning
     fails_with: timer-never-starts
     corrects: A run passed although it had scheduled a job that never starts.
