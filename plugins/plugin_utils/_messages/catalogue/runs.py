@@ -231,7 +231,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "run-notes-lost",
         Kind.ADVICE,
-        "The controller could not keep a run's notes, so messages about undeclared keys may be missing",
+        "The temporary directory is full, so this run could not check keys without an item. Declared keys are not "
+        "affected",
         "Free some space in the temporary directory, and run again",
         is_about_host=False,
     ),
