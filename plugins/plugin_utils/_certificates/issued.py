@@ -474,5 +474,8 @@ def _list_constraint_differences(
         yield "its extended key usage is not critical, which timeStamping requires"
 
     begin, end = certificate.validity
-    if terms.days and (end - begin + clocks.SKEW).days < terms.days:
-        yield f"it expires at {certificate.description['not_after']}, earlier than the requested {terms.days} days"
+    not_after = certificate.description["not_after"]
+    # No certificate outlasts its CA, whose expiry has its own messages.
+    ca_expiries = (describe.describe_certificate(part)["not_after"] for part in certificate.parts[1:])
+    if terms.days and (end - begin + clocks.SKEW).days < terms.days and not_after not in ca_expiries:
+        yield f"it expires at {not_after}, earlier than the requested {terms.days} days"

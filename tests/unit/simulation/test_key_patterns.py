@@ -223,21 +223,23 @@ def test_invalid_patterns_are_refused(app, options, message):
 
 
 @pytest.mark.system
-def test_a_pruned_match_is_a_warning_and_is_recovered_by_its_path(app):
+def test_a_pruned_match_is_quiet_and_is_recovered_by_its_path(app):
     app.item.update(passphrase=PASSPHRASE, mode="0640")
-    old, _new = (app.write(f"enc-0{month}.pem", passphrase=PASSPHRASE.encode()) for month in (1, 2))
+    old, new = (app.write(f"enc-0{month}.pem", passphrase=PASSPHRASE.encode()) for month in (1, 2))
     public_key = read_key(old, PASSPHRASE.encode())
     app.run("archive")
     old.unlink()
 
-    assert f"no longer on the host: {old}" in app.run("archive").screen
+    assert "no longer on the host" not in app.run("archive").screen
     for playbook in ("provision", "rotate", "audit", "status"):
         assert "keyops_keys__ROLE" not in app.run(playbook).screen
 
     assert "keyops_keys__ROLE" not in app.recover(keyops_request_places=str(old)).screen
     assert read_key(old, PASSPHRASE.encode()) == public_key
     assert old.stat().st_mode & 0o777 == 0o640
-    assert "no longer on the host" not in app.run("archive").screen
+    old.unlink()
+    new.unlink()
+    assert "2 archived key(s) are no longer on the host" in app.run("archive").screen
 
 
 @pytest.mark.system
@@ -340,7 +342,7 @@ def test_recovery_recreates_the_directories_of_a_match(app, removed):
     app.run("archive")
     shutil.rmtree(app.directory / removed)
 
-    assert "no longer on the host" in app.run("archive", succeeds=bool(removed)).screen
+    assert ("no longer on the host" in app.run("archive", succeeds=bool(removed)).screen) == (not removed)
     if removed:
         for playbook in ("provision", "audit", "status"):
             assert "keyops_keys__ROLE" not in app.run(playbook).screen
@@ -388,7 +390,7 @@ def test_a_run_that_is_cut_off_keeps_its_portions_and_their_locations(app, monke
 
     first = app.directory / name
     first.unlink()
-    assert f"no longer on the host: {first}" in app.run("archive").screen
+    app.run("archive")
     assert app.list_archived() == ["enc-01.pem", "enc-02.pem"]
 
 

@@ -227,7 +227,7 @@ def test_all_identities_of_a_matched_age_file_return_with_the_items_mode(app, is
     app.run("archive")
     app.run("audit")
     path.unlink()
-    assert "2 archived key(s) are no longer on the host" in app.run("archive").screen
+    assert ("2 archived key(s) are no longer on the host" in app.run("archive").screen) == (not is_pruned)
 
     app.recover(**({"keyops_request_places": str(path)} if is_pruned else {}))
 

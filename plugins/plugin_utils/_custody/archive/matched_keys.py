@@ -160,10 +160,14 @@ def _report_odd_paths(pattern: KeyPattern, rows: Sequence[protocol.FactsRow]) ->
 
 
 def _report_vanished(pattern: KeyPattern, expected: Mapping[str, str], present: Collection[str | None]) -> None:
-    """Report the archived matches that are gone. ``present`` has the paths and the key IDs that the host has."""
+    """Report the archived matches that are gone, unless a later key remains, as when an application prunes old ones.
+
+    ``expected`` is in the order of archiving. ``present`` has the paths and the key IDs that the host has.
+    """
     covered = {path: key_id for path, key_id in expected.items() if pattern.covers(path)}
     vanished = [path for path, key_id in covered.items() if path not in present and key_id not in present]
-    if vanished:
+    has_new_match = any(path and path not in covered and pattern.covers(path) for path in present)
+    if vanished and vanished[-1] == next(reversed(covered)) and not has_new_match:
         latest_first = join_first(vanished[::-1], _MAX_NAMED_FILES)
         cause = (
             f"{pattern.text}: {len(vanished)} archived key(s) are no longer on the host: {latest_first}. Their "

@@ -150,7 +150,7 @@ ENTRIES = (
     Entry(
         "matched-keys-are-gone",
         Kind.ADVICE,
-        "An application has pruned archived keys that its pattern had matched. They stay recoverable",
+        "The latest archived key that a pattern had matched is gone, perhaps on purpose. It stays recoverable",
         "To recover one, run the playbook request with its path in keyops_request_places",
     ),
     Entry(

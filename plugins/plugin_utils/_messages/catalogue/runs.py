@@ -146,12 +146,6 @@ ENTRIES: tuple[Entry, ...] = (
         is_about_host=False,
     ),
     Entry(
-        "ca-errand-failed",
-        Kind.ADVICE,
-        "A CA has not done what other hosts asked for. Each host that needs that work fails with the cause",
-        is_about_host=False,
-    ),
-    Entry(
         "unused-crl-not-renewed",
         Kind.ADVICE,
         "A CA has failed to renew a CRL that is not due, or that nothing is known to use",

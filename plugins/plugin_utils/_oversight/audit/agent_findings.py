@@ -28,6 +28,8 @@ from .fleet_facts import AuditTime, Finding, ObservedVault
 
 #: The time that a new group has for its first proofs.
 _FIRST_PROOF_PERIOD = datetime.timedelta(days=30)
+#: No host can archive once an agent's certificate has expired, so its renewal is overdue this long before.
+_OVERDUE_PERIOD = datetime.timedelta(days=15)
 #: The purpose of each certificate of an agent, by the member that contains it.
 _PURPOSE_BY_MEMBER = {
     "encryption_certificate": "encryption",
@@ -169,15 +171,11 @@ def _find_expiring_certificates(certificates: Iterable[_AgentCertificate], audit
 
     for agent_name, purpose, der in first_by_key.values():
         not_after = read_not_after(der)
-        if not_after > audit_time.now + audit_time.warning_period:
+        if not_after > audit_time.now + max(audit_time.warning_period, _OVERDUE_PERIOD):
             continue
 
-        if not_after > audit_time.now:
-            verb = "expires"
-            severity = ""
-        else:
-            verb = "expired"
-            severity = "high"
+        verb = "expires" if not_after > audit_time.now else "expired"
+        severity = "high" if not_after <= audit_time.now + _OVERDUE_PERIOD else ""
         detail = f"the {purpose} certificate of the agent {agent_name} {verb} on {times.format_time(not_after)}"
         yield Finding(
             finding_kinds.AGENT_CERTIFICATE_EXPIRING,

@@ -10,17 +10,14 @@ import dataclasses
 from collections.abc import Mapping
 from typing import Any, Final, TypedDict
 
-from ....module_utils._base import messages
 from ....module_utils._base.errors import HostError, KeyopsError
-from ....module_utils._base.formats.names import escape_controls
-from ....module_utils._base.messages import Message
 from ..._ansible import run_files
 from ..._ansible.ansible_internals import is_marked_no_log
 from ..._ansible.failures import Failure
 from ..._ansible.lifecycle_action import HostUnreachable
 from . import order
 from .board import Board, LoopTask
-from .errand import Answer, CaErrand, HostErrand, Supplies
+from .errand import Answer, HostErrand, Supplies
 
 #: By routine, the variable in which its steps are registered.
 RESULTS: Final = {
@@ -145,10 +142,6 @@ def perform(board: Board, number: int, supplies: Supplies) -> None:
     except HostUnreachable as error:
         answers = [Answer(supplies.earlier_reply, Failure.of_error(HostError(str(error))))] * len(errands)
     board.record_answers(number, answers)
-    first = errands[0]
-    if isinstance(first, CaErrand) and any(answer.failure for answer in answers):
-        cause = f"Not done: {first.label}. The hosts that need it report the cause."
-        messages.report(Message("ca-errand-failed", escape_controls(cause)))
 
 
 def record_failure(board: Board, number: int, failed_result: Mapping[str, Any], is_hidden: bool) -> None:
