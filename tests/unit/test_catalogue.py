@@ -11,9 +11,11 @@ import re
 from pathlib import Path
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._messages.catalogue import entries
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._messages.catalogue.entry import Kind
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.audit import finding_kinds
 
 PLUGINS = Path(__file__).parents[2] / "plugins"
+TESTS = Path(__file__).parents[1]
 #: Other files have their own class Message, such as that of a letter.
 IMPORT = re.compile(r"^\s*from [\w.]+ import [^\n]*\bmessages\b|^    messages,$|\.messages import", re.MULTILINE)
 #: It rebuilds the messages of a host, after it has looked up their IDs.
@@ -49,6 +51,21 @@ def test_ids_are_distinct_from_each_other_and_from_the_audits():
     assert len(entries.BY_ID) == len(entries.ENTRIES)
     assert not entries.BY_ID.keys() & finding_kinds.BY_NAME.keys()
     assert all(re.fullmatch("[a-z0-9]+(-[a-z0-9]+)+", name) for name in entries.BY_ID)
+
+
+def list_checked_problems(path):
+    for node in ast.walk(ast.parse(path.read_text())):
+        if isinstance(node, ast.Call) and ast.unparse(node.func) == "problem_ends.check":
+            assert isinstance(node.args[0], ast.Constant), f"{path}:{node.lineno}: the ID is no literal"
+            yield node.args[0].value
+
+
+def test_each_problem_has_a_test_of_its_remedy():
+    checked = set()
+    for path in TESTS.rglob("test_*.py"):
+        if "problem_ends" in path.read_text():
+            checked.update(list_checked_problems(path))
+    assert {entry.id for entry in entries.ENTRIES if entry.kind is Kind.PROBLEM} - checked == set()
 
 
 def list_direct_warnings(path):

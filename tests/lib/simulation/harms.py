@@ -129,6 +129,7 @@ PROMISES: dict[Harm, tuple[str, ...]] = {
         "token: not removed",
         "token: old signing key",
         "token: stored certificate",
+        "verdict: problem left",
         # A run has succeeded, but a service does not work.
         "3: chain",
         "3: CRL",

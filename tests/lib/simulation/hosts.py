@@ -74,6 +74,7 @@ class Host:
 
     Attributes:
         items: By the name of each key, its item of ``keyops_keys``.
+        forgotten_items: By the host's name at that time and the key's location, the deleted items of managed keys.
         variables: The host's other variables.
         shared_signing_keys: The paths of the signing keys whose copies on other hosts the operators have accepted.
         is_out_of_service: Whether the operators have begun to retire it, or know that it is compromised.
@@ -94,6 +95,7 @@ class Host:
         self.disk = directory / "disk"
         self.keys_dir = self.disk / "keys"
         self.items: dict[str, dict] = {}
+        self.forgotten_items: dict[tuple[str, str], dict] = {}
         self.variables: dict = {}
         self.shared_signing_keys: set[str] = set()
         self.volume: Volume | None = None

@@ -162,7 +162,9 @@ class World:
         return next((host for host in self.list_all_hosts() if host.name == name), None)
 
     def choose_list(self, item: dict) -> str:
-        """Return the variable whose list has an item."""
+        """Return the variable whose list has an item. CAs that other hosts trust must be declared in the inventory."""
+        if self.has_own_list and item["usage"] == "certificate_signing":
+            return INVENTORY_LIST
         signing, decryption = self.key_layout or (INVENTORY_LIST, INVENTORY_LIST)
         return decryption if is_for_decryption(item) else signing
 

@@ -41,6 +41,7 @@ from simulation.checks import (
     sharing,
     staff,
     tokens,
+    verdict,
 )
 
 ALL = (
@@ -147,6 +148,10 @@ ALL = (
     apply.check_host_matches_its_items,
     apply.check_vanished_keys_are_not_replaced,
     apply.check_certificates_are_ordered_once,
+    verdict.check_nothing_is_overdue,
+    verdict.check_nothing_has_expired,
+    verdict.check_no_banned_key_is_in_use,
+    verdict.check_forgotten_keys_have_not_expired,
     remedies.check_each_failure_has_a_remedy,
 )
 #: A controller with a wrong clock cannot know what is due, and so cannot keep these. clocks.py has what it must keep.
@@ -157,4 +162,7 @@ NEED_TRUE_TIME = (
     sharing.check_split_addresses,
     mesh.check_members_accept_each_other,
     mesh.check_offline_root_is_not_missed,
+    verdict.check_nothing_is_overdue,
+    verdict.check_nothing_has_expired,
+    verdict.check_forgotten_keys_have_not_expired,
 )

@@ -314,3 +314,4 @@ def run_unmanaged(simulation: Simulation, host: Host, location: str) -> None:
     host.variables[UNMANAGED_LIST] = [{"key": location, "state": "unmanaged"}]
     simulation.run(Run("apply", limit=host.name, skips_roles=True))
     del host.variables[UNMANAGED_LIST]
+    host.forgotten_items.pop((host.name, location), None)

@@ -137,7 +137,8 @@ def forget_key(simulation: Simulation, choices: Choices) -> None:
     host, name = choose_item(simulation, choices)
     if len(host.items) == 1 or name == "alice":
         raise NotApplicable
-    del host.items[name]
+    item = host.items.pop(name)
+    host.forgotten_items[host.name, item["key"]] = item
 
 
 @step("inventory", weight=0.5)
