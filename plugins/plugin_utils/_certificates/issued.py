@@ -474,8 +474,12 @@ def _list_constraint_differences(
         yield "its extended key usage is not critical, which timeStamping requires"
 
     begin, end = certificate.validity
-    not_after = certificate.description["not_after"]
-    # No certificate outlasts its CA, whose expiry has its own messages.
-    ca_expiries = (describe.describe_certificate(part)["not_after"] for part in certificate.parts[1:])
-    if terms.days and (end - begin + clocks.SKEW).days < terms.days and not_after not in ca_expiries:
-        yield f"it expires at {not_after}, earlier than the requested {terms.days} days"
+    is_shorter = terms.days and (end - begin + clocks.SKEW).days < terms.days
+    if is_shorter and not _expires_with_ca(certificate, terms.issued_by):
+        yield f"it expires at {certificate.description['not_after']}, earlier than the requested {terms.days} days"
+
+
+def _expires_with_ca(certificate: IssuedCertificate, issued_by: str | None) -> bool:
+    """Return whether a CA has cut a certificate's validity to its own, whose end has its own messages."""
+    cas = [*certificate.parts[1:], *(read(issued_by).parts if issued_by else ())]
+    return certificate.description["not_after"] in (describe.describe_certificate(ca)["not_after"] for ca in cas)

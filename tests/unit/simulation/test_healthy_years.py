@@ -34,7 +34,6 @@ START = (
     "add_station",
     "write_match",
     "correspond",
-    "apply",
 )
 NEEDS_ROOT = {"offline-ca-needed", "renewal-awaits-offline-ca"}
 #: The warnings that ask a person to start the root, to renew the fleet's CA, to answer the manual CA's CSR, and to
@@ -132,6 +131,7 @@ def test_a_healthy_estate_stays_green_for_three_years(simulation):
     estate = Estate(simulation)
     for line in START:
         estate.take_step(line)
+    assert simulation.run(TEAMS_PLAY).succeeded
     issuer = simulation.world.build_site().shared["keyops_issuer"]["authority"]
     simulation.world.staff.station.variables["keyops_issuer"] = {"authority": {**issuer, "days": 180}}
 
