@@ -28,7 +28,15 @@ from ...module_utils._protocol.key_certificate import (
     RefusalNote,
     Row,
 )
-from . import client_limits, constrained_common_names, due_dates, foreign_certificates, issued, replacements
+from . import (
+    client_limits,
+    constrained_common_names,
+    due_dates,
+    foreign_certificates,
+    issued,
+    replacements,
+    requested_extensions,
+)
 from .current_certificates import (
     HostCsr,
     PredictedKey,
@@ -216,9 +224,9 @@ def build_plan(
 def _evaluate_valid_certificate(
     item: KeyItem, inspection: InspectionRow, csr: HostCsr, current: IssuedCertificate, context: IssuerContext | None
 ) -> tuple[str, tuple[Message, ...]]:
-    """Return the reason to replace a certificate that lacks names, or else "" and the messages about it."""
-    advice = (*list_advice(item, inspection, csr, current), *_check_granted_names(item, inspection, csr, current))
-    missing = foreign_certificates.list_missing_names(item, inspection, csr, current)
+    """Return the reason to replace a certificate that lacks names or purposes, or else "" and its messages."""
+    advice = (*list_advice(item, inspection, csr, current), *_check_granted_content(item, inspection, csr, current))
+    missing = foreign_certificates.list_missing(item, inspection, csr, current)
     if context is None or not missing:
         return "", advice
     obstacle = foreign_certificates.find_obstacle(item, csr, current, context)
@@ -228,20 +236,20 @@ def _evaluate_valid_certificate(
     return "", (*others, foreign_certificates.explain_kept(item, csr.content.key_id, missing, obstacle))
 
 
-def _check_granted_names(
+def _check_granted_content(
     item: KeyItem, inspection: InspectionRow, csr: HostCsr, current: IssuedCertificate
 ) -> list[Message]:
-    """Return the problem of a certificate in use that was ordered with this CSR, and lacks some of its names."""
+    """Return the problems of a certificate in use that was ordered with this CSR, and lacks its names or extensions."""
     if inspection["asked"] != csr.digest or rotation_files.is_successor_name(item["certificate"]):
         return []
     try:
         missing = replacements.list_missing_names(current, csr.content)
     except CertificateRefused:  # ``list_advice`` reports a certificate that cannot be parsed
         return []
-    if not missing:
-        return []
-    message = replacements.describe_missing_names(item["certificate"], missing)
-    return [replace(message, place=item["key"] or item["certificate"], key_id=csr.content.key_id)]
+    found = requested_extensions.check(current, csr.content, item["certificate"])
+    if missing:
+        found.append(replacements.describe_missing_names(item["certificate"], missing))
+    return [replace(message, place=item["key"] or item["certificate"], key_id=csr.content.key_id) for message in found]
 
 
 def _require_complete_limits(item: KeyItem) -> None:

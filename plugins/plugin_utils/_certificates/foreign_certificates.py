@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Decide on a valid certificate that another tool has installed, and that lacks names of its item.
+"""Decide on a valid certificate that another tool has installed, and that lacks names or purposes of its item.
 
 It is replaced only if every client that accepts it also accepts the declared one: no name or purpose is lost, and the
 item's issuer is known to have issued it. Otherwise it stays, and the run has a problem.
@@ -33,18 +33,22 @@ from .issuer_kinds import registry
 from .issuer_kinds.issuer import IssuerContext
 
 
-def list_missing_names(item: KeyItem, inspection: InspectionRow, csr: HostCsr, current: IssuedCertificate) -> list[str]:
-    """Return the item's alternative names that another tool's certificate does not cover.
+def list_missing(item: KeyItem, inspection: InspectionRow, csr: HostCsr, current: IssuedCertificate) -> list[str]:
+    """Return the item's alternative names and extended key usages that another tool's certificate does not cover.
 
     Names that are only derived from the subject do not count, because the item does not ask for them.
     """
-    if inspection["asked"] or not item["subject_alt_name"] or not (item["issuer"] or item["issued"]):
+    if inspection["asked"] or not (item["issuer"] or item["issued"]):
         return []
     try:
         _subject, certified = current.names
     except CertificateRefused:  # the advice on such a certificate states that it is not compared
         return []
-    return _list_uncovered(csr.content.alt_names, certified)
+    missing = _list_uncovered(csr.content.alt_names, certified) if item["subject_alt_name"] else []
+    if current.facts.extended_key_usage:  # without the extension, it allows every purpose
+        purposes = set(csr.content.purposes).difference(current.facts.extended_key_usage)
+        missing += map(usages.format_extended_key_usage, sorted(purposes))
+    return missing
 
 
 def _list_uncovered(names: Collection[str], others: Collection[str]) -> list[str]:
@@ -93,7 +97,7 @@ def find_obstacle(item: KeyItem, csr: HostCsr, current: IssuedCertificate, conte
 
 
 def explain_kept(item: KeyItem, key_id: str, missing: Collection[str], obstacle: str) -> Message:
-    """Return the problem of a certificate that stays in service without these names."""
+    """Return the problem of a certificate that stays in service without these names or purposes."""
     path = item["certificate"]
     place = (item["key"] or path).partition("?")[0]
     finding = describe.escape_for_display(f"it lacks {', '.join(missing)}. It is kept, because {obstacle}")

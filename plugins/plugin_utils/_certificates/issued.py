@@ -214,10 +214,7 @@ def validate(certificate: IssuedCertificate, terms: Requirements, path: str) -> 
     differences.extend(_list_constraint_differences(certificate, terms, bool(excess_usages)))
     if differences:
         cause = f"{path}: the certificate differs from the CSR: {'; '.join(differences)}"
-        if _list_extension_differences(certificate, requested):
-            found.append(Message("certificate-lacks-requested-content", cause, place=path, key_id=facts.key_id))
-        else:
-            found.append(Message("certificate-differs-from-csr", cause, place=path, key_id=facts.key_id))
+        found.append(Message("certificate-differs-from-csr", cause, place=path, key_id=facts.key_id))
     if certificate.unused_subjects:
         cause = f"{path}: ignored certificates in the reply that are not part of its chain: "
         found.append(Message("unused-certificates-in-reply", cause + certificate.unused_subjects, place=path))
@@ -387,7 +384,7 @@ def _check_signed_by(certificate: x509.Certificate, issuer: x509.Certificate, fi
 
 
 def _list_content_differences(certificate: IssuedCertificate, requested: Content) -> list[str]:
-    """Describe how the certificate's subject, alternative names and custom extensions differ from the CSR."""
+    """Describe how the certificate's subject and alternative names differ from the CSR."""
     changes = []
     subject, alternative_names = certificate.names
     if not has_requested_subject(certificate, requested.subject):
@@ -399,17 +396,6 @@ def _list_content_differences(certificate: IssuedCertificate, requested: Content
     for verb, names in (("left out", omitted_names), ("added", added_names)):
         if names:
             changes.append(f"{verb} {describe.escape_for_display(', '.join(sorted(names)))}")
-
-    return changes + _list_extension_differences(certificate, requested)
-
-
-def _list_extension_differences(certificate: IssuedCertificate, requested: Content) -> list[str]:
-    changes = []
-    values = certificate_parts.read(certificate.facts.der, tolerant=True).extensions or {}
-    for oid, value in requested.describe()["extensions"].items():
-        if values.get(oid, b"").hex() != value:
-            verb = "changed" if oid in values else "left out"
-            changes.append(f"{verb} the extension {oid}")
     return changes
 
 

@@ -42,8 +42,9 @@ def record(vault: Vault | None, reported: object) -> None:
         try:
             _add_notes(vault, _find_listed(vault, report))
         except VaultError as error:
-            cause = f"The vault may lack revocations that a CA's new CRL lists: {error.cause}"
-            messages.report(Message("late-revocations-not-noted", cause, error.remedy))
+            serials = escape_controls(", ".join(map(str, report["serials"])))
+            cause = f"The vault may lack the revocations of the serial numbers {serials} in a CA's new CRL: {error}"
+            messages.report(Message("late-revocations-not-noted", cause))
 
 
 def _find_listed(vault: Vault, report: LateRevocations) -> list[Certificate]:

@@ -41,7 +41,7 @@ from ...module_utils._pki.usage import ca_limits
 from ...module_utils._pki.usage.csr_profiles import Content
 from .._state.ledger import commands
 from .._state.ledger.certificate_chains import read_ca_id
-from . import issued, reorders, server_names
+from . import issued, reorders, requested_extensions, server_names
 from .issued import IssuedCertificate
 
 try:
@@ -190,6 +190,9 @@ def _compare_request(new: Candidate, in_use: IssuedCertificate | None) -> Iterat
         remedy = offer("Have its issuer grant these limits, or remove them from the item", "correct")
         is_loss = in_use is None or not set(limits).issubset(_list_missing_limits(in_use, requested))
         yield Defect(Message("certificate-lacks-ca-limits", cause, remedy), is_loss)
+
+    for message in requested_extensions.check(new.certificate, requested, new.path):
+        yield Defect(message, is_loss=False)
 
     _subject, alt_names = new.certificate.names
     for message in server_names.check_bare_host_name(requested, new.usage or "", alt_names, new.path):

@@ -120,3 +120,10 @@ def test_a_certificate_that_covers_the_names_stays(tmp_path, names):
     outcome = site.run()
     assert outcome.succeeded, outcome.message
     assert site.read_certificate() == foreign
+
+
+def test_a_certificate_for_another_purpose_is_a_problem(tmp_path):
+    site = Site(tmp_path)
+    site.install([WWW, SHOP], purposes="clientAuth")
+    (problem,) = site.run().problems
+    assert problem.id == PROBLEM and "lacks serverAuth" in problem.text

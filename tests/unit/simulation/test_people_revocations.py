@@ -294,16 +294,25 @@ def test_a_second_loss_bans_the_keys_that_were_taken_during_the_first_order(staf
     assert len(staff_site.take(person)) == 1
 
 
-def test_a_finished_order_says_so_when_it_is_repeated(staff_site):
-    order = staff_site.order(staff_site.supply(), "resend")
+def test_a_finished_order_says_so_when_it_is_repeated_and_fails_after_a_week(staff_site):
+    person = staff_site.supply()
+    order = staff_site.order(person, "resend")
     assert "already finished" not in staff_site.run(**order).screen
     day = staff_site.clock.now().date()
-    staff_site.clock.advance(days=20)
+    staff_site.clock.advance(days=2)
 
     outcome = staff_site.run(**order)
 
     assert outcome.succeeded
     assert f"of {day} with the reason {order['keyops_reason']!r} has already finished" in outcome.screen
+
+    staff_site.clock.advance(days=6)
+    problem_ends.check(
+        "order-not-started",
+        lambda added: staff_site.run(**order, **added),
+        "give another keyops_reason",
+        lambda _problem: order.update(staff_site.order(person, "resend")),
+    )
 
 
 @pytest.mark.parametrize("playbook", ["people", "compromise"])

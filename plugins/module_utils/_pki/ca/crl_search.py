@@ -70,7 +70,7 @@ def describe_file(path: str, defect: str) -> Message:
     move = offer("move it to another directory", "move_file", path=path)
     return Message(
         "unread-earlier-crl",
-        escape_controls(f"The CA's first CRL could lack revocations, because the earlier CRL {path} {defect}"),
+        escape_controls(f"The CA's CRL could lack revocations, because the earlier CRL {path} {defect}"),
         "Replace that file with a readable, intact copy. If it is not a CRL of this CA's key, " + move + ".",
         place=path,
     )
@@ -79,7 +79,7 @@ def describe_file(path: str, defect: str) -> Message:
 def _describe_directory(directory: str, defect: str) -> Message:
     return Message(
         "unread-earlier-crl",
-        escape_controls(f"The CA's first CRL could lack the revocations of earlier CRLs, because {directory} {defect}"),
+        escape_controls(f"The CA's CRL could lack the revocations of earlier CRLs, because {directory} {defect}"),
         offer("Move the CA certificate and its earlier CRLs to a readable directory of their own.", "correct"),
         place=directory,
     )

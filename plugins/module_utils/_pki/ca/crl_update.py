@@ -227,9 +227,8 @@ class CrlUpdate:
         self.notices += earlier.notices
         if self.crl.next_update is None:  # 4
             self.doubts = _list_doubts(self._params, earlier)
-        else:  # only the notes decide, but this may explain why a restored CRL has not helped
-            for doubt in earlier.doubts:
-                self.notices.append(messages.Message("skipped-earlier-crl", doubt.cause, doubt.remedy, doubt.place))
+        else:  # a CA that has a CRL goes on renewing it, so the doubts only fail the run
+            self.notices += earlier.doubts
         if not earlier.revocations:
             return
 

@@ -13,7 +13,7 @@ person's when the item names another.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from ....module_utils._base.errors import KeyExists
 from ....module_utils._base.formats.names import escape_controls
@@ -34,21 +34,25 @@ from . import declared_owners
 
 @dataclass(frozen=True)
 class Takeover:
-    """A key of ``owner`` whose item names ``new_owner``."""
+    """A key of ``owner`` whose item names ``new_owner``. If its owner ``has_left``, no option passes it on."""
 
     location: str
     key_id: str
     owner: str
     new_owner: str
+    has_left: bool = False
 
     def describe(self) -> Message:
         """Return the message, for a step that has continued with the key's real owner."""
         cause = f"{self.location} is the key of {self.owner}, so it does not pass to {self.new_owner}"
         rotation = f"run {ROTATE.name} with {format_rotation_option(self.key_id)}"
+        alternative = f"If both are the same person or service, set former_owner to {self.owner} in the item"
+        if self.has_left:
+            alternative = f"To keep it only for old data, set key_owner to {self.owner}, who has left"
         remedy = (
             escape_controls(f"To generate a key for {self.new_owner}, ")
             + offer(rotation, "run", playbook="rotate", keyops_rotate_key_ids=self.key_id)
-            + escape_controls(f". If both are the same person or service, set former_owner to {self.owner} in the item")
+            + escape_controls(f". {alternative}")
         )
         return Message("key-of-another-owner", escape_controls(cause), remedy, place=self.location)
 
@@ -101,19 +105,21 @@ def keep(
     departed_owners = standing.find_departed_owners(vault, recorded_owners.values())
     kept = OwnedKeys(list(items), [])
     for index, owner in recorded_owners.items():
-        if rows[index]["key_id"] in departed_keys or owner_spellings.normalize(owner) in departed_owners:
-            kept.items[index] = {**items[index], "key_owner": owner}
-            kept.advice.append(_explain(rows[index], owner))
-            continue
         item = items[index]
         location = rows[index]["key"]
         key_id = str(rows[index]["key_id"])
         new_owner = item["key_owner"] or default_owner
         hosts = {host, *(revision.host for revision in vault_facts.list_valid(key_id))}
-        if _is_takeover(owner, new_owner, item["former_owner"], hosts):
-            kept.items[index] = {**item, "key_owner": owner}
-            if KeyLocation.parse(location).without_rotation_suffix == location:  # an old key rightly stays its owner's
-                kept.takeovers.append(Takeover(location, key_id, owner, new_owner))
+        has_left = key_id in departed_keys or owner_spellings.normalize(owner) in departed_owners
+        is_takeover = _is_takeover(owner, new_owner, item["former_owner"], hosts)
+        if not has_left and not is_takeover:
+            continue
+        kept.items[index] = {**item, "key_owner": owner}
+        if has_left:
+            kept.advice.append(_explain(rows[index], owner))
+        is_in_use = KeyLocation.parse(location).without_rotation_suffix == location  # an old key stays its owner's
+        if is_in_use and is_takeover:
+            kept.takeovers.append(Takeover(location, key_id, owner, new_owner, has_left))
     return kept
 
 
@@ -122,7 +128,8 @@ def find_takeovers(
 ) -> dict[str, Takeover]:
     """Return, by the location of an item, each of these keys that is another person's. ``key_ids`` is by location.
 
-    A departure has its own rules, so the keys of people who have left are not among them.
+    A departure has its own rules for certificates. So the key of a person who has left is among them only if its
+    item has no certificate.
     """
     personal = [item for item in items if item.location in key_ids and item.owner != host and not item.is_ca]
     if vault is None or not personal:
@@ -145,12 +152,15 @@ def find_takeovers(
 
     departed_keys = standing.find_departed_keys(vault, [takeover.key_id for takeover in takeovers])
     departed_owners = standing.find_departed_owners(vault, [takeover.owner for takeover in takeovers])
-    return {
-        takeover.location: takeover
-        for takeover in takeovers
-        if takeover.key_id not in departed_keys
-        and (takeover.key_id in of_host or owner_spellings.normalize(takeover.owner) not in departed_owners)
-    }
+    uncertified = {item.location for item in personal if not item.is_certified}
+    found = {}
+    for takeover in takeovers:
+        has_left = takeover.key_id in departed_keys or (
+            takeover.key_id not in of_host and owner_spellings.normalize(takeover.owner) in departed_owners
+        )
+        if not has_left or takeover.location in uncertified:
+            found[takeover.location] = replace(takeover, has_left=has_left)
+    return found
 
 
 def note_owners(

@@ -83,7 +83,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "old-shares-kept",
         Kind.ADVICE,
-        "Replaced shares are kept, as they must be, until their successors have proven their keys and approved",
+        "Replaced shares are kept, as they must be, until their successors have proven their keys and approved. The "
+        "playbooks `agents` and `decide` fail anyway until then",
         "Run `agents`, and collect the replies to its letters",
         is_about_host=False,
     ),
@@ -130,8 +131,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "group-change-pending",
         Kind.ADVICE,
-        "A change of a group awaits its agents' replies. Archived keys keep their group meanwhile, and the agents who "
-        "stay can recover them",
+        "A change of a group awaits its agents' replies, and `agents` fails until it has them. Archived keys keep "
+        "their group meanwhile, and the agents who stay can recover them",
         "Run `agents`, and collect the replies to its letters",
         is_about_host=False,
     ),

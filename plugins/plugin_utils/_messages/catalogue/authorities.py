@@ -14,7 +14,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "unread-earlier-crl",
         Kind.REFUSAL,
-        "A CA signs no first CRL, because a file that may be an earlier CRL of it is damaged or unreadable",
+        "A file that may be an earlier CRL is damaged or unreadable. A CA signs no first CRL then. One that imports "
+        "lost revocations still renews its CRL",
         "Replace the file with an intact copy, or move it out of the directory of the CA certificate",
     ),
     Entry(
@@ -180,14 +181,6 @@ ENTRIES: tuple[Entry, ...] = (
         is_about_host=False,
     ),
     Entry(
-        "skipped-earlier-crl",
-        Kind.ADVICE,
-        "A damaged file that may be an earlier CRL was not imported. The CA has its own CRL, and the run fails if "
-        "that lacks a revocation which the vault notes",
-        "Replace the file with an intact copy, or move it out of the directory of the CA certificate",
-        is_about_host=False,
-    ),
-    Entry(
         "unlistable-serial-number",
         Kind.PROBLEM,
         "An earlier CRL revokes a serial number that no new CRL can list",
@@ -203,11 +196,10 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "late-revocations-not-noted",
-        Kind.ADVICE,
-        "A new CRL is complete, but the vault could not note an earlier run's revocations, so reports still list "
-        "those certificates as unrevoked",
-        _CORRECT_CAUSE,
-        is_about_host=False,
+        Kind.PROBLEM,
+        "A new CRL lists revocations of an earlier run, but the vault could not note them, and no later run does",
+        "Once the vault is available, revoke those certificates again, which notes them",
+        is_acceptable=False,
     ),
     Entry(
         "shared-crl-url",
@@ -234,7 +226,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "offline-ca-needed",
         Kind.ADVICE,
-        "The CRL or the certificate of an offline CA is due but not overdue yet, or no vault has its dates",
+        "The CRL or the certificate of an offline CA is due, and runs fail once it is overdue. Or nothing can be "
+        "checked yet, because the CA has never been online with this vault",
         "Bring its host and key online, and run the printed command",
         is_about_host=False,
     ),
@@ -281,7 +274,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "revoked-without-reason",
         Kind.ADVICE,
-        "An ACME server has revoked a certificate, but has not accepted the reason code",
+        "A certificate is revoked, so clients reject it. Its ACME server refuses to record the reason code, which no "
+        "run can change. A stolen key is banned all the same",
         is_about_host=False,
     ),
     Entry(

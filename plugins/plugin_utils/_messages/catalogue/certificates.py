@@ -51,8 +51,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "short-lived-certificate",
         Kind.ADVICE,
-        "A valid certificate is so short-lived that it needs more than one run a day. The run does not know your "
-        "schedule",
+        "A valid certificate has the short lifetime that its CA issues, and any run renews it once it is due. No run "
+        "can see whether your schedule is frequent enough. `status` and the audit fail if it has expired",
         "Renew more often than daily, or have the CA issue for at least three days",
     ),
     Entry(
@@ -63,9 +63,9 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "certificate-lacks-requested-content",
-        Kind.ADVICE,
-        "A CA's profile has left out or changed a further extension. The certificate still has the requested key, "
-        "names and purposes",
+        Kind.PROBLEM,
+        "A certificate is installed although its CA has left out or changed an extension that its item requests",
+        "Remove that from the item's `extensions` or `tls_feature`, or correct the CA and renew the certificate",
     ),
     Entry(
         "certificate-lacks-names",
@@ -119,14 +119,15 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "foreign-certificate-differs",
         Kind.ADVICE,
-        "Another tool's valid certificate stays until it is due, although it differs from the item. `apply` "
-        "replaces it, or fails, if it lacks a name",
+        "Another tool's valid certificate stays in service, although it has further names or another subject, or its "
+        "item has no issuer that could replace it. With an issuer, `apply` replaces it, or fails, if it lacks a name "
+        "or a purpose",
         "Correct the item, or replace the key with the printed command",
     ),
     Entry(
         "foreign-certificate-lacks-names",
         Kind.PROBLEM,
-        "Another tool's certificate lacks names of its item, and the declared one could break its clients",
+        "Another tool's certificate lacks names or purposes of its item, and the declared one could break its clients",
         "Correct the item, or renew the certificate with the printed command",
     ),
     Entry(
@@ -212,8 +213,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "expiring-requester-certificate",
         Kind.ADVICE,
-        "The certificate that a CA has issued for signing recovery requests expires soon, or has expired. The "
-        "requests still verify",
+        "The certificate that a CA has issued for signing recovery requests expires soon, or has expired. Requests "
+        "are just as valid: the certificate only identifies their key, and its dates are not checked",
         "have a new one issued by its CA",
     ),
     Entry(

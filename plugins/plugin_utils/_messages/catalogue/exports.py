@@ -79,8 +79,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "key-stays-with-leaver",
         Kind.ADVICE,
-        "An item names a new owner, but a key that a person had before they left stays archived for that person, as "
-        "every key does",
+        "A leaver's key stays archived for them, as it must, although its item names another owner. If that is "
+        "another person, `apply` replaces the key or fails, and `archive` fails until then",
         "Replace the key, or remove it with `state: absent`",
     ),
     Entry(

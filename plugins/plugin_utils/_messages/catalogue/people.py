@@ -181,8 +181,17 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "repeated-order",
         Kind.ADVICE,
-        "An order has the reason of an earlier one, so it is that order, and is not started a second time",
+        "A command repeats an order, with the same reason, while that is unfinished or less than seven days old. It "
+        "continues that order, as a retry must. Any later repetition fails",
         "To start another order, give another `keyops_reason`",
+        is_about_host=False,
+    ),
+    Entry(
+        "order-not-started",
+        Kind.PROBLEM,
+        "An order is not started, because it has the reason of a finished one that is at least seven days old",
+        "To start another order, give another `keyops_reason`. Otherwise omit the order",
+        is_acceptable=False,
         is_about_host=False,
     ),
     Entry(
@@ -292,9 +301,9 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "copy-of-leaver-remains",
         Kind.ADVICE,
-        "A departure revokes certificates and deletes no key, so a host may still have a key of the person who has "
-        "left",
-        "Give it an item with `state: absent`, and apply that",
+        "A departure is complete: it revokes certificates, and on purpose deletes no key, since data may still need "
+        "it. The audit lists each copy (KL048), and the run fails for one that a server or another owner uses",
+        "Once it is not needed, give it an item with `state: absent`, and apply that",
         is_about_host=False,
     ),
     Entry(

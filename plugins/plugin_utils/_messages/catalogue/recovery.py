@@ -70,10 +70,11 @@ ENTRIES = (
     ),
     Entry(
         "request-keeps-its-expiry",
-        Kind.ADVICE,
-        "A repeated request is the open one, with the expiry that the agents have been shown, although `expires_in` "
-        "differs",
-        "For another expiry, give another reason: that creates a new request, which the agents must approve again",
+        Kind.PROBLEM,
+        "`expires_in` is not applied, because the same request is already open with another lifetime",
+        "To keep that request, repeat the command with its earlier expires_in. For a new one, which the agents must "
+        "approve again, give another reason",
+        is_acceptable=False,
     ),
     Entry(
         "request-file-unreadable",

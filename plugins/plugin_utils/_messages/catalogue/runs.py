@@ -96,7 +96,9 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "unreadable-log-signers",
         Kind.ADVICE,
-        "`keyops_log_signing_certificates` cannot be evaluated, so an event is not trusted, as if it were unsigned",
+        "A vault that has been migrated is treated as such, but its new address is not named, because "
+        "`keyops_log_signing_certificates` cannot be evaluated on this controller. Nothing else in this run needs "
+        "that list",
         is_about_host=False,
     ),
     Entry(

@@ -30,10 +30,17 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "mapped-column-absent",
         Kind.ADVICE,
-        "No item of the list has an optional attribute that `keyops_people_columns` names. Directories omit empty "
-        "attributes, so it counts as empty",
-        "Check the spelling, and the attributes that you request",
+        "No item of the list has an optional attribute that `keyops_people_columns` names, or one with a similar "
+        "spelling. A directory omits an attribute that is empty for everyone, as while nobody has left",
+        "If it should have values, check the attributes that you request",
         is_about_host=False,
+    ),
+    Entry(
+        "mapped-column-misspelt",
+        Kind.PROBLEM,
+        "No item of the list has an attribute that `keyops_people_columns` names, but some have one with a similar "
+        "spelling, which is ignored",
+        "Correct the spelling in `keyops_people_columns`",
     ),
     Entry(
         "numeric-ids",

@@ -99,7 +99,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "certificate-omitted-from-token",
         Kind.ADVICE,
-        "A key is delivered to a token that has no room for its additional certificates. It decrypts without them",
+        "A key is delivered, and decrypts all its data. The token cannot hold its additional certificates, and no run "
+        "can check whether the owner's programs want them",
         "Give them to the owner separately",
     ),
     Entry("leftover-token-entry", Kind.ADVICE, "A token has a harmless leftover entry that cannot be removed"),

@@ -144,14 +144,6 @@ ENTRIES: tuple[Entry, ...] = (
         "Keep the copy. If it has stayed in your custody, repeat the merge with the variable that the message names",
     ),
     Entry(
-        "untrusted-copy-not-merged",
-        Kind.ADVICE,
-        "A merge that was not told to trust its copy skips the notes that it cannot verify. None is an archived key "
-        "or about an incident",
-        "If the copy has stayed in your custody, repeat the merge with the variable that the message names",
-        is_about_host=False,
-    ),
-    Entry(
         "incomplete-vault-copy",
         Kind.PROBLEM,
         "The merged copy lacks a lost event too",
@@ -191,8 +183,9 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "colliding-revisions-not-merged",
         Kind.ADVICE,
-        "Keys were archived again after a restore, so the vault keeps its own archives of them instead of the copy's",
-        "Keep the copy: it may have certificates and shares that the vault lacks",
+        "Keys were archived again after a restore, so the vault keeps those newer archives of the same keys, and "
+        "notes a trusted copy's certificates. `status` fails if today's agents cannot recover them",
+        "Keep the copy until `status` passes",
         is_about_host=False,
     ),
     Entry(

@@ -200,9 +200,7 @@ def _explain_distrust(untrusted: Sequence[str], incidents: Sequence[str], origin
     otherwise = "Otherwise find out who changed the copy, and repeat only the runs that your own records confirm."
     cause = f"{problem}. They cannot be verified, and a ban is permanent"
     remedy = f"If the copy is {source} and has stayed in your custody, " + restore + f". {otherwise}"
-    if incidents or any(path.startswith(paths.RECORDS) for path in untrusted):
-        return Message("merge-leaves-keys-out", cause, remedy)
-    return Message("untrusted-copy-not-merged", cause, remedy)
+    return Message("merge-leaves-keys-out", cause, remedy)
 
 
 def _select(plan: Plan, reason: Reason, prefixes: str | tuple[str, ...]) -> list[str]:

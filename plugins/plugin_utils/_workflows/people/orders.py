@@ -117,7 +117,10 @@ def _has_taken_keys(person: Person, last: Order) -> bool:
 def explain_repetition(
     person: Person, kind: Cause, reason: str, now: datetime.datetime, has_left: bool
 ) -> Message | None:
-    """Return advice if an order starts nothing, although the operator may mean a new event."""
+    """Return a message if an order starts nothing, although the operator may mean a new event.
+
+    That is a problem if the earlier order has finished, and is too old for this command to be a retry.
+    """
     order = find_repeated(person, kind, reason, now)
     if order is None:
         return None
@@ -129,11 +132,15 @@ def explain_repetition(
     is_open = order is person.orders[-1] and (is_delivering or lacks_keys or bool(person.revocations))
     histories = [delivery for delivery in person.deliveries if delivery.is_history and delivery.is_in_progress]
     is_open |= any(order in person.list_orders_of(history) for history in histories)
-    if is_open and now - times.parse(order.created) < REQUEST_LIFETIME:
+    is_recent = now - times.parse(order.created) < REQUEST_LIFETIME
+    if is_open and is_recent:
         return None
     state = "is only continued" if is_open else "has already finished"
     cause = f"{subject} {state}, so it does not revoke the keys that were delivered since then"
-    return Message("repeated-order", cause, Remedy("To start another order, give another keyops_reason"), person.id)
+    remedy = "To start another order, give another keyops_reason"
+    if is_open or is_recent:
+        return Message("repeated-order", cause, Remedy(remedy), person.id)
+    return Message("order-not-started", cause, offer(f"{remedy}. Otherwise omit the order", "correct"), person.id)
 
 
 def apply(person: Person, kind: Cause, reason: str, observed: Observed, is_served: bool) -> Person:

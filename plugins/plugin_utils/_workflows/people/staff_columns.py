@@ -11,6 +11,7 @@ unmapped column may show a departure gets no keys.
 
 from __future__ import annotations
 
+import difflib
 import functools
 import re
 from collections.abc import Mapping, Sequence
@@ -34,6 +35,8 @@ _KEYS = (*_ALL, DATE_ORDER)
 _JOINABLE = ("name", "email")
 _MAX_LISTED_HEADERS = 60
 _MAX_HEADER_LENGTH = 100
+#: The similarity, from 0 to 1, from which a header counts as another spelling of a mapped one.
+_MISSPELT = 0.85
 #: For each column, its headers without spaces and punctuation. Only the first group that a list uses counts, so that
 #: ``Name`` is the name even next to ``Display name``.
 _USUAL_HEADERS = {
@@ -183,6 +186,26 @@ def list_unmapped(headers: Sequence[str], mapping: Columns) -> list[Unmapped]:
             similar = [header for header in unused if _suggest(column, [header])]
             unmapped += [Unmapped(column, header, _build_refusal(column, header, mapping)) for header in similar]
     return unmapped
+
+
+def explain_absent(column: str, headers: Sequence[str], mapping: Columns) -> Message:
+    """Return the message about a mapped column that no dictionary has: a problem if it seems to be misspelt."""
+    used = {header for group in match(headers, mapping).found.values() for header in group}
+    cause = f"no item has {' and '.join(mapping[column])}, which {VARIABLE} names for {column}"
+    for wanted in mapping[column]:
+        similar = [header for header in headers if header not in used and _is_misspelling(wanted, header)]
+        if similar and not _find_mapped(wanted, headers):
+            remedy = offer(f"Correct the spelling in {VARIABLE}", "correct")
+            cause += f", but the list has {names.escape_controls(similar[0])}"
+            return Message("mapped-column-misspelt", cause, remedy)
+    return Message("mapped-column-absent", cause)
+
+
+def _is_misspelling(wanted: str, header: str) -> bool:
+    """Return whether two headers are nearly the same. Numbered ones, such as ``extensionAttribute1``, are distinct."""
+    if re.findall(r"\d+", wanted) != re.findall(r"\d+", header):
+        return False
+    return difflib.SequenceMatcher(None, simplify(wanted), simplify(header)).ratio() >= _MISSPELT
 
 
 def _build_refusal(column: str, header: str, mapping: Columns) -> Message:

@@ -106,11 +106,8 @@ def read_dictionaries(items: Sequence[object], mapping: Columns) -> Source:
     if headers and any(column not in match.found for column in needed):
         raise OptionError(staff_columns.explain_missing(headers, mapping))
 
-    advice = []
     absent = [column for column in match.missing if column in mapping]
-    for column in absent:
-        cause = f"no item has {' and '.join(mapping[column])}, which {staff_columns.VARIABLE} names for {column}"
-        advice.append(Message("mapped-column-absent", cause))
+    advice = [staff_columns.explain_absent(column, headers, mapping) for column in absent]
     numbers = [
         record.written_id for record in records if any(isinstance(value, int) for value in record.list_values("id"))
     ]

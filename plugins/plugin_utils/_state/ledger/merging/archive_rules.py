@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from itertools import groupby
 
@@ -14,7 +14,9 @@ from .....module_utils._base.errors import SigningRegisterRefused
 from .....module_utils._base.formats import paths
 from .....module_utils._base.messages import Message
 from ...log.task_log import TaskLog
-from .. import records, signing_conflicts, signing_register, stored_shares
+from .. import known_keys, records, signing_conflicts, signing_register, stored_shares, unexpired_certificates
+from ..entries import key_notes
+from ..entries.key_notes import KnownCertificate
 from ..kinds import Kind
 from . import note_rules
 from .comparison import Comparison
@@ -66,6 +68,24 @@ def merge_deposit_index(both: Comparison, kind: Kind, differing: Sequence[str]) 
         yield Omission(differing, Reason.COLLISION)
     else:
         yield from note_rules.add(both, kind, differing)
+
+
+def note_colliding_certificates(both: Comparison, omitted: Iterable[str]) -> bool:
+    """Note the certificates that only the copy's colliding revisions have, so that an incident still revokes them.
+
+    Returns:
+        Whether there were any.
+    """
+    key_ids = {path.split("/")[1] for path in omitted if path.startswith(paths.RECORDS)}
+    known = known_keys.list_certificates(both.vault, records.read_valid(both.vault, key_ids), key_ids)
+    missing = []
+    for key_id, revisions in records.read_valid(both.copy, key_ids).items():
+        candidates = {der for revision in revisions for der in revision.certificates} - known
+        for certificate in unexpired_certificates.parse_unexpired(candidates):
+            if certificate.key_id == key_id:
+                missing.append(KnownCertificate(key_id, "", certificate.der))
+    key_notes.add_certificates(both.vault, missing)
+    return bool(missing)
 
 
 def raise_alarms(both: Comparison, log: TaskLog) -> list[Message]:

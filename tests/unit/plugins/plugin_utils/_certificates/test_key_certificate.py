@@ -286,7 +286,7 @@ def test_names_that_the_issuer_changed_are_told_and_not_asked_for_again(case: Ce
     assert not case.run(case.item("tls"))["changed"]
 
 
-def test_purposes_and_extensions_of_somebody_s_own(case: Certified) -> None:
+def test_purposes_and_extensions_of_somebody_s_own(case: Certified, reported: list) -> None:
     """They must be those of the task, and what the issuer leaves out is told."""
     own = {
         "extended_key_usage": ["serverAuth", "1.2.3.4.5"],
@@ -300,8 +300,9 @@ def test_purposes_and_extensions_of_somebody_s_own(case: Certified) -> None:
     with pytest.raises(CertificateRefused, match=r"1\.2\.3\.4\.6"):
         case.run(case.item("tls", issued=other, **own))
     without = case.issue("tls", GOOD["tls"][0], "extendedKeyUsage=serverAuth,1.2.3.4.5", "1.2.3.4=DER:05:00")
-    (warning,) = case.run(case.item("tls", issued=without, **own))["warnings"]
-    assert "1.3.6.1.5.5.7.1.24" in warning and "1.2.3.4" not in warning.split("extension ", 1)[1]
+    case.run(case.item("tls", issued=without, **own))
+    (problem,) = [message for message in reported if message.id == "certificate-lacks-requested-content"]
+    assert problem.cause.endswith("the CA has left out the extension 1.3.6.1.5.5.7.1.24")
 
 
 def test_who_asks_for_other_names_gets_another_certificate(case: Certified) -> None:

@@ -5,9 +5,12 @@
 """A run does not pass if a CA's new CRL may lack revocations that the vault knows."""
 
 import shutil
+import ssl
 from unittest import mock
 
 import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives.serialization import Encoding
 from issuers.authorities import authority, create_csr
 from plays import problem_ends, story
 
@@ -15,7 +18,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors impo
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._messages.catalogue import entries
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._messages.catalogue.entry import Kind
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import known_cas
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import (
+    certificate_standing,
+    known_cas,
+    unexpired_certificates,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.certificate_chains import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import EmptyVault, open_vault
 
 
@@ -25,7 +33,8 @@ class CaHost:
     def __init__(self, directory, reported):
         self._ca = authority(directory / "ca")
         scene = story.Scene(directory)
-        open_vault({"backend": "sqlite", "path": str(scene.vault_path)}).close()
+        self.vault_options = {"backend": "sqlite", "path": str(scene.vault_path)}
+        open_vault(self.vault_options).close()
         self._machine = scene.machine("ca1")
         self._reported = reported
         self.records = self._ca.folder / "ca-records"
@@ -89,3 +98,39 @@ def test_new_records_are_a_problem_if_the_vault_cannot_be_asked_for_earlier_ones
     monkeypatch.setattr(known_cas, "has_had_crl", mock.Mock(side_effect=VaultUnavailable("there is no reply")))
     issue = problem_ends.call(issue_with_new_records)
     problem_ends.check("uncompared-ca-records", issue, "once the vault is", lambda _problem: monkeypatch.undo())
+
+
+def test_a_late_revocation_that_the_vault_cannot_note_is_noted_by_its_repetition(ca_host, monkeypatch):
+    with hide_vault():
+        certificate = ca_host.issue()
+        with pytest.raises(StateError, match="No CRL is signed"):
+            ca_host.run("revoked_certificates", certificates=[certificate])
+
+    def revoke_again(_problem):
+        monkeypatch.undo()
+        ca_host.run("revoked_certificates", certificates=[certificate])
+
+    monkeypatch.setattr(unexpired_certificates, "read", mock.Mock(side_effect=VaultUnavailable("there is no reply")))
+    publish = problem_ends.call(lambda: ca_host.run("revoked_certificates"))
+    problem_ends.check("late-revocations-not-noted", publish, "revoke those certificates again", revoke_again)
+
+    leaf = Leaf(ssl.PEM_cert_to_DER_cert(certificate[: certificate.index(ssl.PEM_FOOTER)] + ssl.PEM_FOOTER))
+    with open_vault(ca_host.vault_options) as vault:
+        assert certificate_standing.find_directly_revoked(vault, [leaf]) == {leaf}
+
+
+def test_a_damaged_crl_is_a_problem_while_lost_revocations_are_imported(ca_host, tmp_path):
+    certificate = ca_host.issue()
+    shutil.copytree(ca_host.records, tmp_path / "backup")
+    ca_host.run("revoked_certificates", certificates=[certificate])
+    (crl,) = ca_host.records.glob("*/crl.pem")
+    encoded = x509.load_pem_x509_crl(crl.read_bytes()).public_bytes(Encoding.DER)
+    (ca_host.records.parent / "intact.crl").write_bytes(encoded)
+    (ca_host.records.parent / "cut.crl").write_bytes(encoded[:-9])
+    shutil.rmtree(ca_host.records)
+    shutil.copytree(tmp_path / "backup", ca_host.records)
+
+    ca_host.run("revoked_certificates")
+
+    assert ca_host.list_problems() == {"unread-earlier-crl"}
+    assert len(x509.load_pem_x509_crl(crl.read_bytes())) == 1

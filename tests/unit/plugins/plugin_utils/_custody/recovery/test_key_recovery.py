@@ -10,7 +10,7 @@ import hashlib
 import json
 
 import pytest
-from plays import story
+from plays import problem_ends, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     FormatError,
@@ -197,19 +197,22 @@ def test_a_request_ends(scene: story.Scene, monkeypatch: pytest.MonkeyPatch) -> 
     assert kept == [f"{second}.json"], "the expired one-time key is gone"
 
 
-def test_an_open_request_that_ends_at_another_time_than_asked_has_a_warning(scene: story.Scene) -> None:
+@pytest.mark.parametrize(
+    ("other", "printed", "remedy"),
+    [("12h", "earlier expires_in", {"expires_in": "24 h"}), ("90d", "another reason", {"reason": "a longer test"})],
+)
+def test_another_lifetime_for_an_open_request_is_a_problem(
+    scene: story.Scene, other: str, printed: str, remedy: dict
+) -> None:
     host = scene.machine("mail1")
     key_id = scene.generate(host)
     scene.archive(host)
-    asked = {"keys": [{"key_id": key_id}], "key_owner": "mail1", **scene.requester(host)}
-    first = host.run("recovery_request", **asked, reason="a test")
-    same = host.run("recovery_request", **asked, reason="a test", expires_in="24 h")
-    assert first["request_id"] == same["request_id"] and not same["warnings"]
-    for other in ("12h", "90d"):
-        taken = host.run("recovery_request", **asked, reason="a test", expires_in=other)
-        assert taken["request_id"] == first["request_id"]
-        assert [first["expires"] in text for text in taken["warnings"]] == [True]
-    assert host.run("recovery_request", **asked, reason="a longer test", expires_in="90d")["changed"]
+    asked = {"keys": [{"key_id": key_id}], "key_owner": "mail1", "reason": "a test", **scene.requester(host)}
+    host.run("recovery_request", **asked)
+    asked["expires_in"] = other
+
+    run = problem_ends.call(lambda: host.run("recovery_request", **asked))
+    problem_ends.check("request-keeps-its-expiry", run, printed, lambda _problem: asked.update(remedy))
 
 
 def test_an_owner_that_only_reads_the_same_is_told_as_it_must_be_written(scene: story.Scene) -> None:

@@ -13,9 +13,11 @@ from functools import partial
 from pathlib import Path
 
 import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
 from issuers.authorities import authority, signed_by_openssl
 from issuers.new_fleet import NewFleet
-from plays import story
+from plays import problem_ends, story
 from rotation.estate import Estate
 from rotation.renewing import Roles
 
@@ -222,3 +224,33 @@ def test_a_ca_certificate_without_its_path_length_is_not_installed(tmp_path, mon
 
     assert not outcome.succeeded and "(certificate-lacks-ca-limits)" in outcome.message
     assert not Path(item["certificate"]).exists()
+
+
+def test_a_missing_extension_stops_no_renewal_and_fails_each_run_until_it_is_not_requested(site, monkeypatch):
+    def issue_without_extension(_issuer, orders, _context):
+        csr = x509.load_pem_x509_csr(orders[0]["request"].encode())
+        ca_key = serialization.load_pem_private_key(site.ca.key.read_bytes(), None)
+        ca = x509.load_pem_x509_certificate(site.ca.certificate.read_bytes())
+        start = times.now() - datetime.timedelta(hours=1)
+        end = start + datetime.timedelta(days=90)
+        builder = x509.CertificateBuilder(
+            ca.subject, csr.subject, csr.public_key(), x509.random_serial_number(), start, end
+        )
+        for extension in csr.extensions:
+            if extension.oid != x509.TLSFeature.oid:
+                builder = builder.add_extension(extension.value, extension.critical)
+        certificate = builder.sign(ca_key, hashes.SHA256())
+        return [issuing.IssuerReply(certificate.public_bytes(serialization.Encoding.PEM).decode())]
+
+    def renew():
+        assert site.rotate(DUE) is None
+
+    monkeypatch.setattr(issuing, "submit", issue_without_extension)
+    request = site.item["request"]
+    request["tls_feature"] = ["status_request"]
+    pair = site.read_pair()
+
+    assert [problem.id for problem in problem_ends.call(renew)({}).problems] == ["certificate-lacks-requested-content"]
+    assert site.read_pair() != pair
+    provision = problem_ends.call(lambda: site.host.run("provision", keys=[site.item], **site.settings))
+    problem_ends.check("certificate-lacks-requested-content", provision, "Remove", lambda _: request.pop("tls_feature"))

@@ -4,12 +4,17 @@
 
 """A merge restores each object of a trusted copy or names it, also if the restored vault was used before."""
 
+import datetime
 import itertools
 import shutil
 import tracemalloc
+from dataclasses import replace
 
 import pytest
 from agents import company
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from faults.durable_steps import run_until_step
 from plays import problem_ends
@@ -25,7 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger imp
     retired_revisions,
     signing_register,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import bans, host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import bans, host_states, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.merging.comparison import Comparison
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault import journal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
@@ -181,6 +186,32 @@ def test_a_revision_is_never_renumbered(site):
     assert list_named(merged) == {(kind, "collision") for kind in ("record", "sealed_key", "share")}
     assert paths.record(key_id, 1) in merged["warnings"][0] and "Keep the copy" in merged["warnings"][0]
     assert read_objects(site.path) == before and not site.merge()["changed"]
+
+
+def test_the_certificates_of_a_colliding_revision_are_noted(site):
+    key_id = site.company.archive("second")
+    site.roll_back()
+    site.run(accept_rollback="disk failure")
+    site.company.archive("second")
+    with open_vault({"backend": "sqlite", "path": str(site.newer)}) as copy:
+        (revision,) = records.read_valid(copy, [key_id])[key_id]
+        certificate = certify(revision.public_key)
+        records.add_many(copy, [replace(revision, certificates=(certificate,))])
+
+    assert site.merge()["changed"] and not site.merge()["changed"]
+
+    with open_vault({"backend": "sqlite", "path": str(site.path)}) as vault:
+        assert [known.der for known in key_notes.read_certificates(vault, [key_id])] == [certificate]
+
+
+def certify(public_key):
+    name = x509.Name.from_rfc4514_string("CN=second")
+    start = datetime.datetime.now(datetime.timezone.utc) - datetime.timedelta(days=1)
+    end = start + datetime.timedelta(days=90)
+    builder = x509.CertificateBuilder(name, name, serialization.load_der_public_key(public_key), 1, start, end)
+    return builder.sign(ec.generate_private_key(ec.SECP256R1()), hashes.SHA256()).public_bytes(
+        serialization.Encoding.DER
+    )
 
 
 def test_a_key_that_the_vault_has_since_destroyed_does_not_come_back(site):

@@ -607,3 +607,34 @@ def test_key_that_gets_its_owner_on_a_renamed_host_ends_with_the_departure(stati
     assert "The inventory lacks host1" in station.leave(succeeds=False).message
 
     assert station.revoked == read_serials(item)
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("playbook", ["apply", "archive"])
+def test_a_leavers_key_without_a_certificate_fails_for_a_new_owner_until_it_is_replaced(station, playbook):
+    item = station.add("decrypt", "key_agreement", key_owner=ALICE)
+    del item["certificate"], item["request"]
+    station.run("provision")
+    (hers,) = list_history(station, ALICE)
+    station.leave()
+    item["key_owner"] = BOB
+
+    assert f"keyops_rotate_key_ids={hers}" in station.run(playbook, succeeds=False).message
+
+    station.run("apply", keyops_rotate_key_ids=[hers])
+    station.run(playbook)
+    (his,) = list_history(station, BOB)
+    assert his != hers
+
+
+@pytest.mark.system
+def test_apply_replaces_a_leavers_certified_key_for_its_new_owner(station):
+    item = station.add("decrypt", "key_agreement", key_owner=ALICE)
+    station.run("provision")
+    hers = read_key_id(item)
+    station.leave()
+    item["key_owner"] = BOB
+
+    station.run("apply")
+
+    assert read_key_id(item) != hers and list_history(station, BOB) == {read_key_id(item)}

@@ -68,3 +68,17 @@ def test_the_help_desks_certificate_fails_once_it_is_overdue():
         certificates.append(build_certificate(365))
 
     problem_ends.check("help-desk-certificate-overdue", run, "Renew it", renew)
+
+
+def test_a_misspelt_attribute_fails_until_it_is_corrected():
+    people = [{"id": "a1", "name": "Anna Berg", "email": "anna@example.com", "terminationDate": "2020-01-31"}]
+    columns = {"left": "terminatonDate"}
+
+    run = problem_ends.call(lambda: messages.report(*staff_list.read(people, columns).advice))
+    problem_ends.check("mapped-column-misspelt", run, "spelling", lambda _: columns.update(left="terminationDate"))
+
+
+def test_an_attribute_with_another_number_is_no_misspelling():
+    people = [{"id": "a1", "name": "Anna Berg", "email": "anna@example.com", "extensionAttribute2": "Sales"}]
+    (message,) = staff_list.read(people, {"left": "extensionAttribute1"}).advice
+    assert message.id == "mapped-column-absent"
