@@ -51,7 +51,8 @@ def test_roles_check(path: Path) -> None:
 @pytest.mark.parametrize("path", [path for path in PLAYBOOKS if path.stem != "validate"], ids=lambda path: path.stem)
 def test_playbooks_check_or_run_a_role_that_does(path: Path) -> None:
     plays = yaml.safe_load(path.read_text())
-    play = plays[-1]
+    # The last two plays of retire_host distribute the CRLs.
+    play = plays[-3] if path.stem == "retire_host" else plays[-1]
     if main_play := play.get("vars", {}).get("__keyops_main_play"):  # the last one only gives a verdict that is missing
         (play,) = [other for other in plays if other["name"] == main_play]
     if imported := play.get("ansible.builtin.import_playbook"):
@@ -152,11 +153,13 @@ def test_internal_names_and_an_empty_policy_file_are_refused(tmp_path: Path) -> 
 
 
 @pytest.mark.parametrize(("value", "is_cut"), [("keyops_reason=disk broke", True), ("keyops_reason='a disk'", False)])
-def test_a_value_that_was_cut_at_a_space_gets_a_warning(tmp_path: Path, value: str, is_cut: bool) -> None:
+def test_a_value_that_was_cut_at_a_space_fails_the_run(tmp_path: Path, value: str, is_cut: bool) -> None:
     play = {"hosts": "localhost", "gather_facts": False, "tasks": [{CHECK: None}]}
     (tmp_path / "play.json").write_text(json.dumps([play]))
     command = [CHECKOUT / "tests/tools/with-env", "ansible-playbook", "play.json", "-e", value]
-    text = subprocess.check_output(command, cwd=tmp_path, stderr=subprocess.STDOUT, text=True, timeout=300)
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=300)
+    text = done.stdout + done.stderr
+    assert done.returncode == (2 if is_cut else 0)
     assert ("was cut" in text) is is_cut and "broke" not in text
 
 

@@ -304,7 +304,7 @@ def test_a_clone_gets_its_own_key_and_keeps_the_inherited_slot(server):
 def test_a_volume_without_an_item_is_still_checked(server, playbook, others):
     server.host.variables["keyops_disks"] = others
     luks_images.kill_slot(server.image, 1)
-    assert "STALE" in server.succeed(playbook).screen
+    assert [problem.id for problem in server.run(playbook).problems] == ["undeclared-disk-needs-key"]
     assert server.note.state == "stale"
 
 

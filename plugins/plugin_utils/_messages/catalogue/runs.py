@@ -125,7 +125,7 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "roles-share-key",
         Kind.PROBLEM,
-        "Two roles pass one key to `provision` or `rotate` differently, so each undoes the other's work",
+        "Two roles declare one key differently, so each undoes the other's work",
         "Give each role a key of its own, or declare it once",
     ),
     Entry(

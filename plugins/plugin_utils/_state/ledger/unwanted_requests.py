@@ -14,6 +14,7 @@ from collections.abc import Collection, Iterable
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.remedies import offer
 from ..vault.contract import Vault
+from . import commands
 from .entries import open_requests
 from .entries.open_requests import OpenRequest
 from .obligations import Kind, Obligation
@@ -67,7 +68,7 @@ def close_reported(vault: Vault, requests: Iterable[OpenRequest], by_hand: Colle
 def list_obligations(requests: Collection[OpenRequest]) -> list[Obligation]:
     """Return an obligation for each request."""
     reported = ",".join(dict.fromkeys(PREFIX + request.reference for request in requests))
-    text = escape_controls(f"Then run this again with -e keyops_revoked_by_hand={reported}.")
+    text = escape_controls(f"Then run this again with {commands.format_option('keyops_revoked_by_hand', reported)}.")
     remedy = f"{' '.join(list_steps(requests))} " + offer(text, "repeat", keyops_revoked_by_hand=reported)
     return [
         Obligation(Kind.DENY_REQUEST, request.host, request.key_id, request=request.reference, remedy=remedy)

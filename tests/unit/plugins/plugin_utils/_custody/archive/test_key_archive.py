@@ -235,7 +235,7 @@ def test_a_log_that_lost_its_end_is_told_by_the_host_s_own_receipt(scene: story.
     assert any(f"not in this vault's log (event {last})" in text for text in again["warnings"])
 
 
-def test_another_vault_is_told(scene: story.Scene) -> None:
+def test_another_vault_is_told(scene: story.Scene, reported) -> None:
     """Its log may be as long, but it is not the one that the receipts name."""
     host = scene.machine("mail1")
     scene.generate(host)
@@ -246,7 +246,8 @@ def test_another_vault_is_told(scene: story.Scene) -> None:
     with open_vault({"path": str(scene.vault_path)}) as vault:
         for _number in range(last):
             event_log.append(vault, action="other", outcome="success", actor="a", host="b")
-    assert any("different vault" in text for text in scene.archive(host)["warnings"])
+    scene.archive(host)
+    assert any(message.id == "vault-rolled-back" and "different vault" in message.format() for message in reported)
 
 
 def test_the_vault_is_asked_as_often_for_many_keys_as_for_few(scene: story.Scene, monkeypatch) -> None:

@@ -119,13 +119,13 @@ def test_a_signing_predecessor_only_warns_and_is_not_archived(site, playbook):
 
 
 @every_playbook
-def test_an_unreadable_predecessor_only_warns(site, playbook):
+def test_an_unreadable_predecessor_is_a_problem_that_stops_no_other_key(site, playbook, reported):
     key_id = _add_predecessor(site)
     old = site.key_dir / f"mail.key.{key_id[:16]}"
     old.write_bytes(story.openssl("pkey", "-in", old, "-aes256", "-passout", f"pass:{removal_site.PASSWORD}"))
     site.replace_quorum()
-    result = getattr(site, playbook)()
-    assert str(old) in " ".join(result["warnings"])
+    getattr(site, playbook)()
+    assert any(message.id == "unreadable-old-key" and str(old) in message.cause for message in reported)
     assert _has_second_revision(site, site.generate())
 
 

@@ -229,7 +229,7 @@ def test_the_log_went_back_and_does_not_verify(audit, vault):
 
 
 def test_agents_whose_certificates_end(audit, vault):
-    agents = (agent("ann", 5), agent("ben", 20), agent("cleo", 400))
+    agents = (agent("ann", 5), agent("ben", 35), agent("cleo", 400))
     keys = [made.new_key() for dummy in range(3)]
     host = sound_host()
     host.receipts += [archive(vault, key, agents, threshold=3) for key in keys]
@@ -263,7 +263,7 @@ def _write_pem(certificate):
 def test_every_certificate_of_a_configured_agent_is_watched(audit, vault, member, what):
     """Also where no key is archived for that agent yet: with an expired one, no host can archive."""
     archive(vault, made.new_key())
-    whole, ending = made.certificate(made.new_key()), made.certificate(made.new_key(), days=20)
+    whole, ending = made.certificate(made.new_key()), made.certificate(made.new_key(), days=35)
     members = ("encryption_certificate", "signing_certificate", "wrapping_certificate", "post_quantum_certificate")
     eve = {"name": "eve", **{name: _write_pem(ending if name == member else whole) for name in members}}
     result = audit({}, recovery_groups=[{"name": "admins", "agents": [eve, {**eve, "name": "x", member: None}]}])

@@ -116,6 +116,7 @@ def test_every_certificate_is_revoked_none_is_renewed_and_the_archive_remains(st
     assert "Its owner has left" in station.run("audit", succeeds=False).output
 
     station.leave(keyops_returned=True)
+    station.host.items["login"] = login
     station.run("rotate")
     assert read_serials(mail, signing).isdisjoint(expected)
 
