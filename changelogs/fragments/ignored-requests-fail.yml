@@ -9,6 +9,13 @@ breaking_changes:
   - >-
     Another tool's certificate that lacks an extended key usage of its item is treated like one that lacks a name, so ``apply`` replaces it or fails.
     If the item asks for more than the service needs, correct the item before you upgrade.
+  - >-
+    A declaration that is not in effect now fails the run at its end, where it was a warning. This applies to unusable ``keyops_expected_heads``,
+    a declined handover, a CA's limits that no run can add, another issuer for a self-signed root, and
+    people's IDs that are numbers. Follow the printed remedy.
+    Quoting an ID with leading zeros changes it, so check under which ID that person's keys are archived.
 bugfixes:
+  - >-
+    A run compares the vault with ``keyops_expected_heads`` even if the controller's state directory cannot be read.
   - >-
     ``merge`` notes the certificates that only a trusted copy's colliding revisions have, so that an incident revokes them.

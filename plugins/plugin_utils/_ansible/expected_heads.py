@@ -7,8 +7,8 @@
 A head does not name its vault. With several vaults, the heads that all hosts inherit belong to the vault of the group
 ``all``, or to any vault that has one of them. A deposit has its own log, so none applies to it.
 
-A variable may read a file that only an auditor's machine has. A controller with heads from an earlier run can do
-without it. Any other would have no evidence of a rollback, so for it the variable's failure is an error.
+A variable may read a file that only an auditor's machine has. A controller with heads from an earlier run works
+without it, and fails at the end. Any other would have no evidence of a rollback, so for it that is an error.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ _EXPECTED = "keyops_expected_heads"
 _KNOWN_LOST = "keyops_known_lost_heads"
 #: The name of an event has twelve digits.
 _MAX_DIGITS = 12
-#: Warns of a variable that cannot be evaluated, or raises its error.
+#: Reports a variable that cannot be evaluated, or raises its error.
 _Excuse = Callable[[OptionError], None]
 
 
@@ -49,7 +49,7 @@ def watch(templar: Any, variables: Mapping[str, Any], vault_options: Mapping[str
         cause = (
             f"{error.cause}. This run checks for a rollback without it, with the heads that this controller remembers"
         )
-        messages.report(Message("unreadable-expected-heads", cause, error.remedy))
+        messages.report(Message("unreadable-expected-heads", cause, error.remedy, place=vault.address))
 
     vault.evidence.announce_first_contact = lambda: run_notes.add(first_contact_topic, "no head was remembered")
     vault.evidence.read_expected = lambda: _read(templar, variables, vault_options, vault, excuse)

@@ -33,6 +33,7 @@ from ...module_utils._protocol.key_certificate import InspectionRow, KeyItem
 from .._state.ledger.commands import format_rotation_option
 from . import issued, placeholders, server_names
 from .issued import IssuedCertificate
+from .issuer_kinds import registry
 from .issuer_kinds.issuer import SubjectKey
 
 try:
@@ -345,11 +346,11 @@ def list_advice(
     unmet_limits = ca_limits.list_unmet(item, current.facts.der)
     if unmet_limits:
         cause = f"{path}: it lacks the declared {' and '.join(unmet_limits)}"
-        remedy = Remedy(
-            f"With the issuer authority or self_signed, run {ROTATE.playbook}; otherwise ask the CA for a certificate "
-            "with these limits"
-        )
-        yield Message("unmet-ca-limits", cause, remedy, place, key_id)
+        if item["issuer"] and registry.load(item["issuer"]).copies_ca_limits:
+            yield Message("unmet-ca-limits", cause, Remedy(f"Run {ROTATE.playbook}"), place, key_id)
+        else:
+            remedy = offer("Install a certificate with these limits from its issuer, or correct the item", "correct")
+            yield Message("ca-lacks-limits", cause, remedy, place, key_id)
 
     parsing_problem = _find_parsing_problem(current)
     if parsing_problem:
@@ -371,10 +372,11 @@ def list_advice(
             f"{path}: it is from the issuer {describe.escape_for_display(current_issuer)}, but the inventory specifies "
             f"{item['issuer_id']}"
         )
-        remedy = Remedy(f"Run {ROTATE.playbook} to replace it")
         if placeholders.is_own_root(csr.usage, current_issuer):
             cause += f". {placeholders.KEPT_ROOT}"
-            remedy = placeholders.offer_root_change()
-        yield Message("certificate-from-other-issuer", cause, remedy, place, key_id)
+            yield Message("root-has-other-issuer", cause, placeholders.offer_root_change(), place, key_id)
+        else:
+            remedy = Remedy(f"Run {ROTATE.playbook} to replace it")
+            yield Message("certificate-from-other-issuer", cause, remedy, place, key_id)
     elif _is_placeholder(current, csr, inspection, item):
         yield placeholders.explain_kept(path, key_id)

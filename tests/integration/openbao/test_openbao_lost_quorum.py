@@ -11,7 +11,7 @@ from functools import partial
 import pytest
 from agents import lost_quorum
 from agents.lost_quorum import Firm, Officer, join_lines
-from plays import story
+from plays import problem_ends, story
 from vaults.openbao_cluster import Cluster
 from vaults.openbao_duties import Server
 
@@ -152,6 +152,6 @@ def test_an_archiver_who_cannot_read_letters_respects_a_decline(site):
 
     officer.reply(letter, "--decline", "wrong code")
     officer.run()
-    result = site.archive("mail1")
-    assert "'dora' was declined" in join_lines(result["warnings"])
+    (problem,) = problem_ends.call(lambda: site.archive("mail1"))({}).problems
+    assert "'dora' was declined" in problem.text
     assert len(site.read_revisions("mail1")) == 1

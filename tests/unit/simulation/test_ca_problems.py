@@ -78,3 +78,33 @@ def test_a_certificate_with_the_crl_url_of_a_former_key_fails_its_run(fleet):
 
     issue = problem_ends.call(lambda: run_flow("signed_certificates", **ca, requests=[csr]))
     problem_ends.check("shared-crl-url", issue, "Put {key_id} into crl_url", correct)
+
+
+def test_another_issuer_for_a_root_fails_each_run(fleet):
+    other = fleet.declare("ca1", "other", "ca", "self_signed")
+    fleet.succeed()
+    other["issuer"] = build_issuer(fleet.root, "ca1")
+
+    def restore(_problem):
+        other["issuer"] = "self_signed"
+
+    problem_ends.check("root-has-other-issuer", fleet.build_runner(), "Set issuer: self_signed", restore)
+
+
+def test_limits_that_no_run_can_add_fail_each_run(fleet, tmp_path):
+    request = tmp_path / "request.yml"
+    request.write_text("[]")
+    other = fleet.declare("ca1", "other", "ca", {"tasks": str(request)}, path_length=0)
+    Path(other["key"]).parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+    openssl("genpkey", "-algorithm", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", other["key"])
+
+    def install(constraints):
+        openssl(
+            *("req", "-x509", "-key", other["key"], "-subj", "/CN=Other", "-days", 900, "-out", other["certificate"]),
+            *("-addext", f"basicConstraints=critical,{constraints}", "-addext", "keyUsage=keyCertSign,cRLSign"),
+        )
+
+    other["names"] = ["Other"]
+    install("CA:TRUE")
+    run = fleet.build_runner()
+    problem_ends.check("ca-lacks-limits", run, "Install a certificate", lambda _: install("CA:TRUE,pathlen:0"))

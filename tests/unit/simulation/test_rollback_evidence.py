@@ -11,11 +11,12 @@ from contextlib import closing
 from unittest import mock
 
 import pytest
+from plays import problem_ends
 from simulation.player import playbooks
 from simulation.player.runs import Run
 from simulation.player.templating import Template, Variables, _LookupTemplar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError, StateError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import expected_heads, run_logins
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import key_notes
@@ -95,7 +96,13 @@ def test_only_a_controller_with_earlier_heads_does_without_heads_that_it_cannot_
     jobs.succeed("provision")
     jobs.back_up()
     unreadable = {"keyops_expected_heads": Template("{{ heads_of_the_auditor }}")}
-    assert "checks for a rollback without it" in jobs.succeed("status", **unreadable).screen
+    variables = dict(unreadable)
+    problem_ends.check(
+        "unreadable-expected-heads",
+        lambda added: jobs.play("provision", **variables, **added),
+        "heads_of_the_auditor",
+        lambda _: variables.update(keyops_expected_heads=[]),
+    )
     assert "must be a list" in jobs.play("status", keyops_expected_heads="a text").message
 
     kept_state = jobs.kept_state
@@ -107,10 +114,18 @@ def test_only_a_controller_with_earlier_heads_does_without_heads_that_it_cannot_
 
     jobs.kept_state = kept_state
     jobs.world.prove_once()
-    jobs.succeed("retire_host", **retirement)
+    assert {problem.id for problem in jobs.play("retire_host", **retirement).problems} == {"unreadable-expected-heads"}
     assert not os.path.exists(item["key"])
     jobs.restore()
     assert "was rolled back" in jobs.play("status", **unreadable).message
+
+
+def test_expected_heads_reveal_a_rollback_although_the_state_directory_is_unusable(jobs):
+    jobs.world.add_host("www")
+    jobs.succeed("provision")
+    head = jobs.lose_events(1)
+    with mock.patch.object(known_heads, "find_missing_heads", side_effect=StateError("it cannot be read")):
+        assert "was rolled back" in jobs.play("status", keyops_expected_heads=[head]).message
 
 
 def test_head_from_an_earlier_task_of_the_run_does_not_replace_the_expected_heads(jobs):

@@ -108,4 +108,5 @@ def _describe_declined(agent: str, detail: str) -> Message:
         "agent",
         "If the inventory has the wrong agent.yml, replace it. Otherwise have the letter answered again, or have the "
         "agent enrol with new keys, " + offer("and run the playbook agents", "run", playbook="agents"),
+        place=agent,
     )

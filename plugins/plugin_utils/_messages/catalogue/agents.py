@@ -145,9 +145,9 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "handover-declined",
-        Kind.ADVICE,
-        "The handover to a new agent was declined, so archived keys keep their groups. The run fails anyway for a key "
-        "that the other agents cannot recover",
+        Kind.PROBLEM,
+        "The handover to a new agent was declined, so archived keys keep their groups, and an outgoing agent keeps "
+        "their shares",
         "Correct the agent's `agent.yml`, or have the letter answered again. Then run `agents`",
         is_about_host=False,
     ),

@@ -46,8 +46,8 @@ ENTRIES = (
     Entry(
         "signing-key-not-registered",
         Kind.ADVICE,
-        "A signing key is rightly not archived, but the vault cannot note it in the signing register, which is an "
-        "additional guard",
+        "A signing key is rightly not archived. The vault cannot note it in the signing register, which is only an "
+        "additional guard. Later runs try again",
     ),
     Entry(
         "receipts-name-missing-events",

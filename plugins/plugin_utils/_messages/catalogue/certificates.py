@@ -119,9 +119,9 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "foreign-certificate-differs",
         Kind.ADVICE,
-        "Another tool's valid certificate stays in service, although it has further names or another subject, or its "
-        "item has no issuer that could replace it. With an issuer, `apply` replaces it, or fails, if it lacks a name "
-        "or a purpose",
+        "Another tool's valid certificate stays in service until its renewal, because clients may rely on its further "
+        "names or on its subject. If it lacks an alternative name or a purpose of its item, `apply` replaces it or "
+        "fails",
         "Correct the item, or replace the key with the printed command",
     ),
     Entry(
@@ -146,23 +146,34 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "certificate-from-other-issuer",
         Kind.ADVICE,
-        "A valid certificate is from the item's former issuer. The renewals of `apply` replace it, unless it is a "
-        "root that clients trust",
+        "A valid certificate is from the item's former issuer. The renewals of `apply` replace it",
         "Run `apply`",
+    ),
+    Entry(
+        "root-has-other-issuer",
+        Kind.PROBLEM,
+        "A root stays self-signed, although its item or `keyops_issuer` names another issuer",
+        "Set `issuer: self_signed` for its key, or remove the certificate and run `apply`",
     ),
     Entry(
         "unmet-ca-limits",
         Kind.ADVICE,
-        "A CA's present certificate lacks limits that its item now declares. `apply` renews it if the issuer can "
-        "grant them, and refuses any new one without them",
-        "Run `apply`, or ask its issuer for a certificate with these limits",
+        "A CA's present certificate lacks limits that its item now declares, and that its issuer grants. The renewals "
+        "of `apply` add them",
+        "Run `apply`",
+    ),
+    Entry(
+        "ca-lacks-limits",
+        Kind.PROBLEM,
+        "A CA's certificate lacks limits that its item declares, and no run can add them, because of its issuer",
+        "Install a certificate with these limits, or correct the item",
     ),
     Entry(
         "kept-placeholder",
         Kind.ADVICE,
-        "A self-signed certificate stays until it is due, because its item has no `purpose` that asks for one from "
-        "the CA",
-        "Give the key a `purpose`, and run `apply`",
+        "An item without a `purpose` takes over any valid certificate, even a self-signed one, because clients may "
+        "have pinned it. The item's issuer replaces it when it is due",
+        "To replace it now, give the key a `purpose`, and run `apply`",
     ),
     Entry(
         "rejected-certificate-retried",

@@ -157,7 +157,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "unrenewed-trusted-crl",
         Kind.ADVICE,
-        "A CA has not renewed its CRL, so members keep the last one. They fail once that is overdue",
+        "A CA has not renewed its CRL, so members keep the last one. They fail once that is overdue, and an incident "
+        "fails while a member's CRL lacks one of its revocations",
         is_about_host=False,
     ),
     Entry(

@@ -181,8 +181,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "repeated-order",
         Kind.ADVICE,
-        "A command repeats an order, with the same reason, while that is unfinished or less than seven days old. It "
-        "continues that order, as a retry must. Any later repetition fails",
+        "A command is taken for a retry, because it has the person, the kind and the reason of an order that is "
+        "unfinished or less than seven days old. A second event needs its own reason. Any later repetition fails",
         "To start another order, give another `keyops_reason`",
         is_about_host=False,
     ),

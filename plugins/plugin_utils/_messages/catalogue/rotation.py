@@ -64,7 +64,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "delivered-key-not-renewed",
         Kind.ADVICE,
-        "`keyops_renew_before` covers only the keys on hosts, and this one has left its host for its owner",
+        "`keyops_renew_before` asks for new certificates of the keys that are on hosts. This key is on none, because "
+        "it was delivered to its owner, so there is nothing to renew",
     ),
     Entry(
         "certificate-not-installed",
@@ -119,8 +120,9 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "sharers-not-compared",
         Kind.ADVICE,
-        "A due key without an archive is replaced. No other host is known to use it, but your play's `serial` hides"
-        " the later hosts",
+        "A due key without an archive is replaced, as its item asks. No other host is known to use it, and nothing "
+        "more can be checked, because your play's `serial` hides the later hosts. The old key stays for its retention "
+        "period",
         "Rotate it without batches, or set `split_shared: true` in its item",
     ),
     Entry(
@@ -208,7 +210,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "unrecoverable-old-key-kept",
         Kind.ADVICE,
-        "An old key stays past its retention period, because its removal would lose it. The status reports its archive",
+        "An old key stays past its retention period, because its removal would lose it. Each later run tries again, "
+        "and removes it once the agents can recover it",
     ),
     Entry(
         "disputed-retention-period",

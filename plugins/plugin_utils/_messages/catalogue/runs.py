@@ -88,9 +88,10 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "unreadable-expected-heads",
-        Kind.ADVICE,
-        "The log's expected heads cannot be read on this controller, so it checks for a rollback with the heads that "
-        "it remembers",
+        Kind.PROBLEM,
+        "`keyops_expected_heads` is invalid, or cannot be evaluated on this controller, so the check for a rollback "
+        "lacks these heads",
+        "Correct the variable, or omit it on this controller",
         is_about_host=False,
     ),
     Entry(

@@ -44,9 +44,9 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "numeric-ids",
-        Kind.ADVICE,
-        "Some IDs in the list are numbers. Each is used as YAML has read it, in every run alike",
-        "If they need leading zeros, put them in quotes",
+        Kind.PROBLEM,
+        "Some IDs in the list are numbers, so they may not be what was written: YAML reads 0123 as 83",
+        "Put the IDs in quotes",
         is_about_host=False,
     ),
     Entry(

@@ -140,8 +140,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "imported-key-unextractable",
         Kind.ADVICE,
-        "As `through_memory` asks, an archived key enters its token as unextractable, despite `extractable`. The "
-        "agents can recover it",
+        "`extractable` serves to get a key out of its token for a backup. This key does not need it: `through_memory` "
+        "imports it as unextractable, and the agents can recover it from its archive",
         "Remove the option",
     ),
     Entry(

@@ -67,9 +67,9 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "rollback-not-checked",
         Kind.ADVICE,
-        "Nothing shows a rollback, but the controller's state directory or the expected heads are unusable. `status` "
-        "fails for that",
-        "Correct the directory or the variable that the message names",
+        "The controller's state directory is unusable, so it works like a controller without state. The run still "
+        "fails if the vault lacks an expected head",
+        "Correct the directory that the message names",
         is_about_host=False,
     ),
     Entry(
@@ -169,7 +169,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "agent-change-not-merged",
         Kind.ADVICE,
-        "A change of agents in a copy does not apply to the vault's own revisions, so `agents` repeats it. `status` "
+        "A merge omits a copy's change of agents, because it does not apply to the vault's own revisions. Their "
+        "archives stay valid, and the next run of `agents` begins the change that the inventory declares. `status` "
         "fails if a key is not recoverable meanwhile",
         "Repeat the change with the playbook `agents`, and keep the copy until it is complete",
         is_about_host=False,

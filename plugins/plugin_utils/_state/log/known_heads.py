@@ -99,7 +99,12 @@ def find_missing_heads(vault: Vault) -> list[Head]:
 def find_unaccepted_heads(vault: Vault, expected: Iterable[Head] = ()) -> list[Head]:
     """Return the remembered and expected heads that are lost and await an acceptance, in ascending order."""
     lost_expected = event_log.find_missing_heads(vault, [*expected, *vault.evidence.read_expected()])
-    lost = {*find_missing_heads(vault), *acceptances.find_unaccepted(vault, lost_expected)}
+    lost = set(acceptances.find_unaccepted(vault, lost_expected))
+    try:
+        lost.update(find_missing_heads(vault))
+    except StateError:
+        if not lost:  # otherwise the expected heads prove a rollback without the state directory
+            raise
     return sorted(lost, key=lambda head: (head.number, head.digest))
 
 
@@ -191,7 +196,9 @@ def list_doubts(vault: Vault) -> list[Message]:
     """
     try:
         rollback = find_rollback(vault)
-    except (StateError, OptionError) as error:
+    except OptionError as error:
+        return [Message("unreadable-expected-heads", error.cause, error.remedy, place=vault.address)]
+    except StateError as error:
         return [Message("rollback-not-checked", error.cause, error.remedy, place=vault.address)]
     return [Message("vault-rolled-back", rollback.cause, rollback.remedy, place=vault.address)] if rollback else []
 

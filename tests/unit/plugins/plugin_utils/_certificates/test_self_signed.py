@@ -166,9 +166,10 @@ def test_a_root_serves_the_issuer_authority_and_keeps_its_issuer_and_name(bench)
     provision(bench, leaf, issuer={"authority": {"key": root["key"], "certificate": root["certificate"]}})
     verify(leaf, root)
 
-    for action in ("provision", "rotate"):
-        result = bench.succeed(action, keys=[root], issuer=bench.issuer, key_owner="owner")
-        assert "It is a root, so it is kept" in " ".join(result["warnings"])
+    options = {"keys": [root], "issuer": bench.issuer, "key_owner": "owner"}
+    (problem,) = bench.judge("provision", options).problems
+    assert "It is a root, so it is kept" in problem.text
+    assert "It is a root, so it is kept" in " ".join(bench.succeed("rotate", **options)["warnings"])
 
     root["request"]["subject"] = "CN=mistyped"
     assert "Set request.subject to CN=root.example.com" in provision(bench, root)["msg"]

@@ -70,6 +70,13 @@ def list_agents(firm, host="mail1"):
     return {agent.name for group in groups for agent in group.agents}
 
 
+def read_decline(firm):
+    """Archive the key, and return the text of the problem about the declined handover."""
+    problems = problem_ends.call(lambda: archive(firm))({}).problems
+    (decline,) = (problem for problem in problems if problem.id == "handover-declined")
+    return " ".join(decline.lines)
+
+
 def assert_archived_quietly(firm):
     result = archive(firm)
     assert not result["changed"]
@@ -79,11 +86,22 @@ def assert_archived_quietly(firm):
 @pytest.mark.parametrize("run", [archive, provision])
 @pytest.mark.parametrize("check_mode", [False, True])
 def test_after_a_decline_the_new_agent_gets_no_share(firm, declined, run, check_mode):
-    result = run(firm, check_mode=check_mode)
+    result = {}
+    (problem,) = problem_ends.call(lambda: result.update(run(firm, check_mode=check_mode)))({}).problems
     assert not result["changed"]
     assert not result.get("failed")
-    assert "'dora' was declined (anna: wrong code)" in join_lines(result["warnings"])
+    assert "'dora' was declined (anna: wrong code)" in problem.text
     assert "dora" not in list_agents(firm)
+
+
+@pytest.mark.system
+def test_a_decline_is_a_problem_until_the_letter_is_answered_again(firm, officer, pending, declined):
+    def answer_again(_problem):
+        officer.reply(pending)
+        officer.finish()
+
+    run = problem_ends.call(lambda: archive(firm))
+    problem_ends.check("handover-declined", run, "have the letter answered again", answer_again)
 
 
 @pytest.mark.system(except_first=1)
@@ -138,7 +156,7 @@ def test_other_declined_changes_give_the_new_agent_no_share(firm, officer, chang
         firm.members["office"].append("dora")
     officer.reply(officer.run()["results"][0], "--decline", "wrong code")
     officer.run()
-    assert "'dora' was declined" in join_lines(archive(firm)["warnings"])
+    assert "'dora' was declined" in read_decline(firm)
     assert "dora" not in list_agents(firm)
 
 
@@ -192,7 +210,7 @@ def test_a_key_whose_old_group_has_no_quorum_is_refused(firm, declined, check_mo
 
 
 def test_replacing_the_wrong_agent_leads_to_success(firm, officer, declined):
-    assert "If the inventory has the wrong agent.yml, replace it" in join_lines(archive(firm)["warnings"])
+    assert "If the inventory has the wrong agent.yml, replace it" in read_decline(firm)
     firm.replace("office", "dora", "emil")
     officer.finish()
     assert_archived_quietly(firm)
@@ -200,7 +218,7 @@ def test_replacing_the_wrong_agent_leads_to_success(firm, officer, declined):
 
 
 def test_answering_the_letter_again_leads_to_success(firm, officer, pending, declined):
-    assert "have the letter answered again" in join_lines(archive(firm)["warnings"])
+    assert "have the letter answered again" in read_decline(firm)
     officer.reply(pending)
     officer.finish()
     assert_archived_quietly(firm)
@@ -208,7 +226,7 @@ def test_answering_the_letter_again_leads_to_success(firm, officer, pending, dec
 
 
 def test_enrolling_with_new_keys_leads_to_success(firm, officer, clock, declined, tmp_path):
-    assert "have the agent enrol with new keys, and run the playbook agents" in join_lines(archive(firm)["warnings"])
+    assert "have the agent enrol with new keys, and run the playbook agents" in read_decline(firm)
     firm.people = {**firm.people, "dora": story.make_agent(tmp_path / "again", "dora", "EC:P-256")}
     clock.advance(days=1)
     officer.finish()

@@ -82,3 +82,10 @@ def test_an_attribute_with_another_number_is_no_misspelling():
     people = [{"id": "a1", "name": "Anna Berg", "email": "anna@example.com", "extensionAttribute2": "Sales"}]
     (message,) = staff_list.read(people, {"left": "extensionAttribute1"}).advice
     assert message.id == "mapped-column-absent"
+
+
+def test_a_numeric_id_fails_until_it_is_in_quotes():
+    person = {"id": 83, "name": "Anna Berg", "email": "anna@example.com"}
+
+    run = problem_ends.call(lambda: messages.report(*staff_list.read([person]).advice))
+    problem_ends.check("numeric-ids", run, "in quotes", lambda _: person.update(id="0123"))
