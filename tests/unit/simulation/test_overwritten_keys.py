@@ -16,6 +16,7 @@ from simulation.player import playbooks
 from simulation.player.runs import Run
 from simulation.remedies import registry
 from simulation.services import OTHER_PASSPHRASE
+from simulation.world import KEY_LAYOUTS
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
@@ -81,6 +82,35 @@ def test_overwritten_key_is_reported_until_it_is_recovered(simulation):
     succeed(simulation, "status")
     succeed(simulation, "archive")
     assert audit(simulation) == []
+
+
+def test_both_reports_fail_for_an_overwritten_key_of_a_teams_play(simulation):
+    item, former_id = archive_application_key(simulation)
+    simulation.world.key_layout = KEY_LAYOUTS["all"]
+    simulation.world.has_own_list = True
+    succeed(simulation, "apply")
+    write_key(item)
+    assert CAUSE in fail(simulation, "apply")
+
+    assert "KL064" in simulation.run(Run("status")).message
+    assert audit(simulation) == [("KL064", former_id)]
+
+    item["lost"] = "replace"
+    succeed(simulation, "apply")
+    succeed(simulation, "status")
+
+
+@pytest.mark.parametrize("playbook", ["apply", "provision"])
+def test_the_status_fails_for_a_lost_key_that_has_no_certificate(simulation, playbook):
+    item, _key_id = archive_application_key(simulation)
+    backup = Path(item["key"]).rename(simulation.world.hosts[0].disk / "backup.key")
+    assert not simulation.run(Run(playbook)).succeeded
+
+    assert "KL031" in simulation.run(Run("status")).message
+
+    backup.rename(item["key"])
+    succeed(simulation, playbook)
+    succeed(simulation, "status")
 
 
 @pytest.mark.full

@@ -18,7 +18,7 @@ from ..._ansible.managed_host import ManagedHost
 from ..._certificates import observed_certificates
 from ..._custody.owners import former_owners
 from ..._custody.owners.declared_owners import OwnedItem
-from ..._state.ledger import vanished_keys
+from ..._state.ledger import differences, vanished_keys
 from ..._state.ledger.entries import observed_keys
 from ..._state.ledger.entries.observed_keys import ObservedKey, ObservedKeys
 from ..._state.ledger.held_request import HeldRequest
@@ -57,7 +57,7 @@ class PassObservations:
             keys = self._record(vault, host.name, host.playbook_dir, owned)
         elif self._list_generated():
             keys = observed_keys.read_all(vault, [host.name])[host.name]
-            self._apply(keys)
+            self._apply(keys, {})
         if not any(keys[key].vanished_keys for key in self._list_generated() if key in keys):
             return
         former = vanished_keys.find_certificates(vault, {host.name: keys})
@@ -70,15 +70,15 @@ class PassObservations:
     def _record(self, vault: Vault, host: str, playbook_dir: str, owned: Sequence[OwnedItem]) -> ObservedKeys:
         """Record the keys, and the CAs that have just certified one. Return the entries, if they were read."""
         recorded: ObservedKeys = {}
+        lost = differences.find_lost(vault, host, self._list_missing_without_certificate())
 
         def change(keys: ObservedKeys) -> None:
-            self._apply(keys)
+            self._apply(keys, lost)
             recorded.update(keys)
             former_owners.mark_reassigned(vault, owned, keys)
 
         certified = self._list_certified()
-        if any(item["certificate"] for item in self.items["private_key"]):
-            observed_keys.update(vault, host, change)
+        observed_keys.update(vault, host, change)
         orders = [item for item in self.items["key_certificate"] if item["key"] in certified]
         issuers = {str(item["key"]): item["issuer"] for item in orders}
         issuer_upkeep.record_dates(issuers, vault, playbook_dir)
@@ -92,7 +92,12 @@ class PassObservations:
     def _list_certified(self) -> set[str | None]:
         return {row["key"] for row in self.outcome.certificate_rows if row["changed"]}
 
-    def _apply(self, keys: ObservedKeys) -> None:
+    def _list_missing_without_certificate(self) -> list[str]:
+        found = {row["key"] for row in self.outcome.generated.rows if row["key_id"]}
+        items = [item for item in self.items["private_key"] if item["state"] == "present" and not item["certificate"]]
+        return [item["key"] for item in items if item["key"] in self.missing and item["key"] not in found]
+
+    def _apply(self, keys: ObservedKeys, lost: Mapping[str, str]) -> None:
         key_ids: dict[str, str | None] = dict.fromkeys(self.missing)
         key_ids.update({row["key"]: row["key_id"] for row in self.outcome.generated.rows})
         served = {item["key"] for item in self.items["key_services"]}
@@ -106,7 +111,7 @@ class PassObservations:
             if item["state"] != "present" or KeyLocation.parse(key).is_successor:
                 continue
             if not item["certificate"]:
-                observed_keys.drop_certificate(keys, key)
+                observed_keys.drop_certificate(keys, key, lost.get(key))
                 continue
 
             observed = keys.setdefault(key, ObservedKey())

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
 
@@ -13,7 +14,7 @@ from ....module_utils._base.errors import CertificateRefused
 from ....module_utils._pki.keys import pem
 from ..._certificates import observed_certificates
 from ..._custody.owners import former_owners
-from ..._state.ledger import certificate_chains, observed_standing, prefetching
+from ..._state.ledger import certificate_chains, differences, observed_standing, prefetching
 from ..._state.ledger.certificate_standing import RevocationCause
 from ..._state.ledger.entries import key_notes, managed_keys, observed_keys, reported_revocations
 from ..._state.ledger.entries.observed_keys import Certificate, ObservedKey, ObservedKeys
@@ -28,7 +29,8 @@ def record(state: RotationState) -> None:
     if state.host.check_mode or state.host.vault is None:
         return
     prefetching.fetch_observations(state.host.vault, state.host.name)
-    observed_keys.update(state.host.vault, state.host.name, partial(_apply, state))
+    lost = differences.find_lost(state.host.vault, state.host.name, _list_missing_without_certificate(state))
+    observed_keys.update(state.host.vault, state.host.name, partial(_apply, state, lost))
     reported_revocations.record(state.host.vault, _list_revoked(state))
     if not state.criteria.compromised and (state.progress.is_first or state.prepared):
         issuers = {key: state.items.get_issuer(key) for key in state.items.rotated}
@@ -52,7 +54,12 @@ def _list_revoked(state: RotationState) -> list[str]:
     return [certificate.digest for certificate in certificates if certificate]
 
 
-def _apply(state: RotationState, keys: ObservedKeys) -> None:
+def _list_missing_without_certificate(state: RotationState) -> list[str]:
+    missing = [key for key, row in state.inspections.rows.items() if row["key_id"] is None]
+    return [key for key in missing if key in state.items.rotated and not state.items.rotated[key]["certificate"]]
+
+
+def _apply(state: RotationState, lost: Mapping[str, str], keys: ObservedKeys) -> None:
     known = set(keys)
     observed_keys.respell(keys, state.items.locations)
     for key in keys.keys() & state.undeclared.keys():
@@ -74,7 +81,7 @@ def _apply(state: RotationState, keys: ObservedKeys) -> None:
         if key in keys and key in state.inspections.rows:
             _end_abandoned_rollback(state.inspections.rows[key], keys[key])
         if not item["certificate"]:
-            observed_keys.drop_certificate(keys, key)
+            observed_keys.drop_certificate(keys, key, lost.get(key))
             continue
         if outcome == "delivered":
             keys.pop(key, None)

@@ -23,7 +23,7 @@ from ..._state.ledger.differences import Archives
 from ..._state.vault.contract import Vault
 from ..host_survey.survey import HostSurvey
 from ..status import key_sightings
-from ..status.undeclared_items import InventoryItems
+from ..status.undeclared_items import InventoryItems, select_keys_of_plays
 from . import finding_kinds
 from .fleet_facts import Finding, ObservedVault
 
@@ -34,6 +34,11 @@ def add(vault: Vault, observed: ObservedVault, hosts: Sequence[HostSurvey], inve
     if not wanted_ids:
         return observed
     found = {host.name: _list_declared_keys(host) for host in hosts if observed.expected_keys.get(host.name)}
+    for host in hosts:
+        if host.name in found and not host.problem:
+            named = {key.path for key in [*host.keys, *host.absent] if key.declared}
+            others = {key: key_id for key, key_id in observed.expected_keys[host.name].items() if key not in named}
+            found[host.name].update(select_keys_of_plays(vault, host.name, others))
     findings = list(_find(vault, observed.records, observed.events, found, wanted_ids, inventory))
     return replace(observed, findings=(*observed.findings, *findings))
 
@@ -57,8 +62,7 @@ def find_recorded(
     # Only a host with such a key and a declared one costs a reading of all its location notes.
     declared = {}
     for host in sorted({host for host, _key_id in absent}):
-        keys = expected.get(host, {})
-        declared[host] = {location: key_id for location, key_id in keys.items() if items.has_own_item(host, location)}
+        declared[host] = items.select_with_own_item(vault, host, expected.get(host, {}))
     absent = [(host, key_id) for host, key_id in absent if declared[host]]
     rotated = replaced_keys.read(vault, absent)
     wanted_ids = {key_id for host, key_id in absent if not rotated.includes(host, key_id)}

@@ -11,7 +11,7 @@ its items are read only if such a key has no item.
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import NamedTuple
 
 from ....module_utils._protocol.archive_status import RequestRow
@@ -47,10 +47,15 @@ class InventoryItems:
         declared = self._list_locations(host)
         return declared is None or undeclared_keys.is_declared(location, declared)
 
-    def has_own_item(self, host: str, location: str) -> bool:
-        """Return whether an item is known to name this location. A pattern that matches it does not count."""
-        locations = [coverage for coverage in self._list_locations(host) or () if isinstance(coverage, str)]
-        return undeclared_keys.is_declared(location, locations)
+    def select_with_own_item(self, vault: Vault, host: str, key_ids: Mapping[str, str]) -> dict[str, str]:
+        """Return those key IDs, by location, whose location an item of the inventory or of a play names.
+
+        A pattern that matches it does not count.
+        """
+        named = [coverage for coverage in self._list_locations(host) or () if isinstance(coverage, str)]
+        of_inventory = {key: key_id for key, key_id in key_ids.items() if undeclared_keys.is_declared(key, named)}
+        others = {key: key_id for key, key_id in key_ids.items() if not self.declares(host, key)}
+        return of_inventory | select_keys_of_plays(vault, host, others)
 
     def is_unchecked(self, host: str, location: str) -> bool:
         """Return whether the item of this location is a TLS key that has services and no ``verify``."""
@@ -102,6 +107,19 @@ class InventoryItems:
                 locations.update({(host, key_id): key.location for key_id in key.archived_ids if key_id in key_ids})
         keys = self.find_managers(vault, [(host, location) for (host, _key_id), location in locations.items()])
         return dict(zip(locations, keys))
+
+
+def select_keys_of_plays(vault: Vault, host: str, key_ids: Mapping[str, str]) -> dict[str, str]:
+    """Return those key IDs, by location, whose location an item of a team's play names, and not with a pattern."""
+    if not key_ids:
+        return {}
+    managers = key_managers.read(vault, host, ())
+    selected = {}
+    for location, key_id in key_ids.items():
+        manager = managers.find(location)
+        if manager.is_play and manager.description and manager.description.coverage == location:
+            selected[location] = key_id
+    return selected
 
 
 def _read_destinations(vault: Vault, request: RequestRow) -> list[str]:

@@ -74,6 +74,13 @@ def select_lost(vault: Vault | None, missing: Mapping[str, str]) -> dict[str, st
     return {location: key_id for location, key_id in missing.items() if key_id not in banned}
 
 
+def find_lost(vault: Vault, host: str, absent: Sequence[str]) -> dict[str, str]:
+    """Return, by location, the IDs of the archived keys that were at these empty locations of a host."""
+    if not absent:
+        return {}
+    return select_lost(vault, _select(location_notes.find_expected(vault, host), absent))
+
+
 def list_last_found(keys: observed_keys.ObservedKeys) -> dict[str, str]:
     """Return the IDs of the keys that runs last found at the locations that have had a certificate."""
     uncertified = {location: key.seen_key for location, key in keys.items() if key.seen_key}

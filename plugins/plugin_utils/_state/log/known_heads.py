@@ -171,7 +171,7 @@ def find_replacement(vault: Vault) -> WrongVault | None:
     return WrongVault(
         "the vault was created anew or replaced: this controller has seen another event log at its address, so the "
         "archived keys, bans and holds of that vault may be missing",
-        "Restore the former vault from a backup. If it is lost or was replaced on purpose, "
+        "Restore the former vault from a backup, unless it is lost or was replaced on purpose. In any case, "
         + accept
         + ", and then the playbook archive (docs/how-to/restore-a-backup.md)",
     )

@@ -65,7 +65,7 @@ class Certificate:
 
 @dataclass
 class ObservedKey:
-    """A key that should have a certificate, or any key that was rolled back.
+    """A key that should have a certificate, or any key that was rolled back or is lost.
 
     Attributes:
         certificate: None if no run has seen one, or the last one found it or its key missing.
@@ -249,9 +249,16 @@ def respell(keys: ObservedKeys, declared: Iterable[str]) -> None:
         keys[location] = keys.pop(recorded)
 
 
-def drop_certificate(keys: ObservedKeys, key: str) -> None:
-    """Remove the entry of a key whose item has no certificate, unless it records a rollback of the key alone."""
-    if key in keys and keys[key].restored != "":
+def drop_certificate(keys: ObservedKeys, key: str, lost_id: str | None = None) -> None:
+    """Remove the entry of a key whose item has no certificate, unless it records a rollback of the key alone.
+
+    Args:
+        lost_id: The ID of the archived key that the run has found missing there. The entry then records that.
+    """
+    if lost_id:
+        keys[key] = ObservedKey(certified_key=lost_id)
+        keys[key].set_found(None)
+    elif key in keys and keys[key].restored != "":
         del keys[key]
 
 
