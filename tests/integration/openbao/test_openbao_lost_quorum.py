@@ -148,7 +148,7 @@ def test_an_archiver_who_cannot_read_letters_respects_a_decline(site):
     letter = officer.find_letter("anna", "hand_over")
     with open_vault(site.logins["archiver"]) as vault, pytest.raises(VaultForbidden):
         mailbox.read_outstanding(vault)
-    assert "'dora' is pending" in join_lines(site.archive("mail2")["warnings"])
+    assert "the change to it is pending" in join_lines(site.archive("mail2")["warnings"])
 
     officer.reply(letter, "--decline", "wrong code")
     officer.run()
