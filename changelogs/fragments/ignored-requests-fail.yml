@@ -3,7 +3,7 @@ breaking_changes:
   - >-
     A request that had no effect now fails the run at its end, where it was a warning. This applies to an extension that the CA has left out or changed,
     another ``expires_in`` for an open recovery request, a misspelt attribute in ``keyops_people_columns``, an order with the reason of a finished one
-    that is at least seven days old, a new ``key_owner`` for a leaver's key, and any object that ``merge`` omits because the copy is not trusted.
+    that may mean a new event, a new ``key_owner`` for a leaver's key, and any object that ``merge`` omits because the copy is not trusted.
     It also applies to a damaged earlier CRL while a CA imports lost revocations, and to revocations that the vault could not note.
     Follow the printed remedy.
   - >-

@@ -315,6 +315,19 @@ def test_a_finished_order_says_so_when_it_is_repeated_and_fails_after_a_week(sta
     )
 
 
+def test_a_second_lost_device_with_the_same_reason_fails_once_the_new_files_are_taken(staff_site):
+    person = staff_site.supply()
+    order = staff_site.order(person, "lost_device")
+    staff_site.run(**order)
+    staff_site.approve()
+    assert staff_site.run(**order).succeeded
+    assert staff_site.run(**order).succeeded
+
+    staff_site.take(person)
+
+    assert [problem.id for problem in staff_site.run(**order).problems] == ["order-not-started"]
+
+
 @pytest.mark.parametrize("playbook", ["people", "compromise"])
 def test_a_withheld_revocation_stays_open_until_it_is_on_the_crl(staff_site, tmp_path, playbook):
     first = staff_site.supply()

@@ -212,7 +212,7 @@ class TokenTargets(InstallingStore):
             return
         if key.item["extractable"]:
             cause = f"{location}: extractable is ignored, because the token cannot wrap keys for the archive"
-            messages.report(Message("imported-key-unextractable", cause, place=location))
+            messages.report(Message("ignored-extractable", cause, place=location))
         self._remove_fragments(key_id, new_key)
         private_key = key_file.to_cryptography(key.plaintext)
         with key_in_errors(location):

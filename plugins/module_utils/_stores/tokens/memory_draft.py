@@ -10,7 +10,7 @@ from typing import cast
 from ..._base import messages
 from ..._base.errors import OptionError
 from ..._base.messages import Message
-from ..._base.remedies import Remedy
+from ..._base.remedies import offer
 from ..._lifecycle.archiving import presealed_keys
 from ..._lifecycle.generation.store import KeySpec
 from ..._lifecycle.key_access.open_tokens import OpenToken
@@ -43,7 +43,7 @@ def report_ignored_option(spec: KeySpec) -> None:
             f"{spec.key}: extractable has no effect, because through_memory imports the key as unextractable. The "
             "vendor's backup may omit it, but the agents can recover it from its archive"
         )
-        messages.report(Message("imported-key-unextractable", cause, Remedy("remove extractable"), place=spec.key))
+        messages.report(Message("ignored-extractable", cause, offer("remove extractable", "correct"), place=spec.key))
 
 
 def _get_presealing(spec: KeySpec) -> Presealing:

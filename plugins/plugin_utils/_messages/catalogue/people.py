@@ -181,15 +181,15 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "repeated-order",
         Kind.ADVICE,
-        "A command is taken for a retry, because it has the person, the kind and the reason of an order that is "
-        "unfinished or less than seven days old. A second event needs its own reason. Any later repetition fails",
+        "A command is a retry of an order that is unfinished or less than seven days old. A repeated order for a lost "
+        "device fails instead, once it has finished and the person has taken the new files",
         "To start another order, give another `keyops_reason`",
         is_about_host=False,
     ),
     Entry(
         "order-not-started",
         Kind.PROBLEM,
-        "An order is not started, because it has the reason of a finished one that is at least seven days old",
+        "An order is not started, because it has the reason of a finished one, and may mean a new event",
         "To start another order, give another `keyops_reason`. Otherwise omit the order",
         is_acceptable=False,
         is_about_host=False,

@@ -138,16 +138,9 @@ ENTRIES: tuple[Entry, ...] = (
         "A recovered key is also sealed to the current groups. The next `apply` or `archive` stores that revision",
     ),
     Entry(
-        "imported-key-unextractable",
-        Kind.ADVICE,
-        "`extractable` serves to get a key out of its token for a backup. This key does not need it: `through_memory` "
-        "imports it as unextractable, and the agents can recover it from its archive",
-        "Remove the option",
-    ),
-    Entry(
         "ignored-extractable",
         Kind.PROBLEM,
-        "A signing key's item has `extractable`, but the key is not extractable, so the vendor's backup may omit it",
+        "A key's item has `extractable`, but the key is not extractable, so the vendor's backup may omit it",
         "Remove the option. For a CA's key, you can instead allow it in the policy and rotate the key",
         is_acceptable=False,
     ),

@@ -119,7 +119,8 @@ def explain_repetition(
 ) -> Message | None:
     """Return a message if an order starts nothing, although the operator may mean a new event.
 
-    That is a problem if the earlier order has finished, and is too old for this command to be a retry.
+    That is a problem if the earlier order has finished, and is too old for this command to be a retry. It is also one if
+    the person has taken all files since they lost a device, because they may have lost those keys too.
     """
     order = find_repeated(person, kind, reason, now)
     if order is None:
@@ -138,7 +139,9 @@ def explain_repetition(
     state = "is only continued" if is_open else "has already finished"
     cause = f"{subject} {state}, so it does not revoke the keys that were delivered since then"
     remedy = "To start another order, give another keyops_reason"
-    if is_open or is_recent:
+    is_waiting = any(delivery.stage is Stage.READY for delivery in person.deliveries)
+    may_be_lost_again = kind is Cause.LOST_DEVICE and not is_waiting and _has_taken_keys(person, order)
+    if is_open or (is_recent and not may_be_lost_again):
         return Message("repeated-order", cause, Remedy(remedy), person.id)
     return Message("order-not-started", cause, offer(f"{remedy}. Otherwise omit the order", "correct"), person.id)
 
