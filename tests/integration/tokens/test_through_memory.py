@@ -343,9 +343,9 @@ def test_agents_are_not_asked_for_a_key_that_the_token_cannot_use(tmp_path):
             scene.ask(host, [], keys=[{**item, "through_memory": True}])
 
 
-def test_extractable_is_ignored_with_one_warning(fleet):
+def test_an_ignored_extractable_fails_the_run_that_imports_the_key(fleet):
     fleet.add_host(extractable=True)
 
-    assert "extractable has no effect" in fleet.succeed("provision").screen
+    assert [problem.id for problem in fleet.play("provision").problems] == ["ignored-extractable"]
     assert "extractable has no effect" not in fleet.succeed("provision").screen
     assert list(fleet.read_keys()) == ["mail"]

@@ -53,7 +53,7 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "absent-token-skipped",
         Kind.ADVICE,
-        "A key on an absent token is skipped. The vault shows that it is not due, and no service uses it",
+        "A key on an absent token is skipped. It is neither due nor selected, and no service uses it",
     ),
     Entry(
         "deliveries-not-inspected",
