@@ -34,11 +34,11 @@ def add(
 def build_finding(step: Obligation, hosts: Collection[str], inventory: Sequence[str]) -> Finding:
     """Return the finding for an open step. ``hosts`` are the inventory's."""
     remedy, command = incident_steps.advise([step], hosts, inventory)
-    digest = step.certificate.digest if step.certificate else step.request
+    identifier = step.certificate.digest if step.certificate else step.request or step.location
     return Finding(
         INCIDENT_UNFINISHED,
         key_id=step.key_id,
         detail=f"unfinished: {incident_steps.describe(step)}",
-        subject=" ".join((step.kind.value, step.host, step.person, digest)),
+        subject=" ".join((step.kind.value, step.host, step.person, identifier)),
         remedy=remedy + f". The command is: {command}",
     )

@@ -43,6 +43,11 @@ _TEXTS = {
         "a certificate of the stolen key {key_id:.16} is not revoked: {certificate}",
         f"Revoke it. {_BY_HAND}",
     ),
+    Kind.UPDATE_CRL_FILE: (
+        "the crl_file of {host}:{location} still accepts a revoked certificate of the key {key_id:.16}",
+        "Run apply, or your own play if that declares the file. If its item was deleted, restore it first, or give "
+        "the key an item with state: absent if its service is gone",
+    ),
     Kind.DENY_REQUEST: (
         "a CA still holds request {request} for the stolen or retired key {key_id:.16}",
         "Have the CA deny it, or revoke its certificate, and add -e keyops_revoked_by_hand=request:REFERENCE",
@@ -136,6 +141,8 @@ def advise(steps: Sequence[Obligation], hosts: Collection[str], inventory: Seque
     run = _choose_run(first, hosts)
     if first.kind is Kind.REPLACE_AGENT:
         return offer(text, "replace_agent", agent=first.person), format_command(inventory, run.playbook)
+    if first.kind is Kind.UPDATE_CRL_FILE:
+        return offer(text, "run", playbook="rotate"), format_command(inventory, run.playbook)
     if first.is_from_list:
         return offer(text, "run", playbook=run.playbook), format_command(inventory, run.playbook)
 
@@ -154,6 +161,8 @@ def _choose_run(step: Obligation, hosts: Collection[str]) -> _Run:
         return _Run("compromise", "keyops_compromised_keys", step.key_id)
     if step.kind is Kind.REPLACE_AGENT:
         return _Run("agents")
+    if step.kind is Kind.UPDATE_CRL_FILE:
+        return _Run("apply")
     if step.kind is Kind.REBUILD_HOST:
         return _Run("compromise", "keyops_compromised_host", step.host)
     if step.kind is Kind.FINISH_DEPARTURE:
@@ -176,6 +185,11 @@ def _format_subject(run: _Run, value: str) -> str:
 def _fill(pattern: str, step: Obligation) -> str:
     certificate = step.certificate.summary if step.certificate else ""
     text = pattern.format(
-        host=step.host, key_id=step.key_id, person=step.person, certificate=certificate, request=step.request
+        host=step.host,
+        location=step.location,
+        key_id=step.key_id,
+        person=step.person,
+        certificate=certificate,
+        request=step.request,
     )
     return escape_controls(text)

@@ -11,10 +11,11 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TypedDict
 
-from ....module_utils._base.formats import times
+from ....module_utils._base.formats import paths, times
 from ....module_utils._protocol.key_services import CrlDates
 from ..vault.contract import Vault
-from . import standing
+from . import standing, unexpired_certificates
+from .certificate_chains import Leaf
 from .entries import key_notes, observed_cas, observed_keys
 from .entries.observed_keys import ObservedKey, ObservedKeys
 
@@ -51,6 +52,15 @@ class CrlFile:
     def needs_update(self) -> bool:
         """Whether the file lacks a revocation, unless this run has updated it."""
         return self.is_older or self.awaits_new_revocation
+
+
+@dataclass(frozen=True)
+class MissingRevocation:
+    """A revoked certificate that a member's ``crl_file`` still accepts. ``key`` is the location of its item's key."""
+
+    host: str
+    key: str
+    revoked_key_id: str
 
 
 def record(vault: Vault | None, host: str, crls_by_key: Mapping[str, Mapping[str, CrlDates]]) -> None:
@@ -117,10 +127,43 @@ def _find_lacking(entries: Sequence[CrlEntry], ca_id: str, listed: Collection[in
     return {ca_id for entry in entries if entry["ca_id"] == ca_id and int(entry["serial"], 16) not in listed}
 
 
+def find_missing_revocations(vault: Vault, hosts: Collection[str]) -> list[MissingRevocation]:
+    """Return the incidents' revocations of unexpired certificates that these members lack, oldest first.
+
+    Only the user's own CAs are covered: the date of a foreign CRL does not show what it lists.
+    """
+    if not vault.list(paths.REVOKED, limit=1):
+        return []
+    keys_by_host = observed_keys.read_all(vault, hosts)
+    replaced = CurrentCrls(vault, keys_by_host).list_replaced(keys_by_host)
+    if not replaced:
+        return []  # the usual case, in which no revocation is read
+
+    revoked = key_notes.list_revoked_after(vault, min(crl.this_update for crl in replaced))
+    certificates = unexpired_certificates.parse_unexpired(key_notes.read_certificates_by_digest(vault, revoked))
+    missing = []
+    for certificate in sorted(certificates, key=lambda certificate: revoked[certificate.digest]):
+        ca_id = Leaf(certificate.der).ca_id
+        for crl in replaced:
+            if crl.ca_id == ca_id and crl.this_update < revoked[certificate.digest]:
+                missing.append(MissingRevocation(crl.host, crl.key, certificate.key_id))
+    return missing
+
+
 def find_expiry(observed: ObservedKey, now: datetime.datetime) -> str | None:
     """Return when the first CRL in a key's ``crl_file`` has expired, or None if all are valid."""
     expiries = [dates["next_update"] for dates in observed.crls.values() if dates["next_update"]]
     return min((expiry for expiry in expiries if times.parse(expiry) <= now), default=None)
+
+
+@dataclass(frozen=True)
+class HeldCrl:
+    """One CA's CRL in a member's ``crl_file``. ``key`` is the location of its item's key."""
+
+    host: str
+    key: str
+    ca_id: str
+    this_update: str
 
 
 class CurrentCrls:
@@ -137,8 +180,18 @@ class CurrentCrls:
         """Return whether a key's file has a CRL that has expired, or that its CA has replaced."""
         if find_expiry(observed, now):
             return True
-        for ca_id, dates in observed.crls.items():
-            latest = self._dates[ca_id]["this_update"] if ca_id in self._dates else ""
-            if latest and times.parse(dates["this_update"]) < times.parse(latest):
-                return True
-        return False
+        return any(self._is_replaced(ca_id, dates) for ca_id, dates in observed.crls.items())
+
+    def list_replaced(self, keys_by_host: Mapping[str, ObservedKeys]) -> list[HeldCrl]:
+        """Return those CRLs in these keys' files that their CAs have replaced."""
+        replaced = []
+        for host, keys in sorted(keys_by_host.items()):
+            for key, observed in sorted(keys.items()):
+                for ca_id, dates in observed.crls.items():
+                    if self._is_replaced(ca_id, dates):
+                        replaced.append(HeldCrl(host, key, ca_id, dates["this_update"]))
+        return replaced
+
+    def _is_replaced(self, ca_id: str, dates: CrlDates) -> bool:
+        latest = self._dates[ca_id]["this_update"] if ca_id in self._dates else ""
+        return bool(latest) and times.parse(dates["this_update"]) < times.parse(latest)

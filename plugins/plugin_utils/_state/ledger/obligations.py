@@ -38,6 +38,7 @@ class Kind(enum.Enum):
     FINISH_DEPARTURE = "finish departure"
     LOCATE_STOLEN_KEY = "locate stolen key"
     DENY_REQUEST = "deny request"
+    UPDATE_CRL_FILE = "update crl_file"
 
     # Only the run of an incident finds these.
     IDENTIFY_STOLEN_KEY = "identify stolen key"
@@ -49,7 +50,6 @@ class Kind(enum.Enum):
     REMOVE_COPY = "remove copy"
     RESTORE_CA_RECORDS = "restore CA records"
     DECLARE_CRL_FILE = "declare crl_file"
-    UPDATE_CRL_FILE = "update crl_file"
 
     # These are problems of the catalogue.
     UPDATE_FOREIGN_CRL = "update foreign CRL"

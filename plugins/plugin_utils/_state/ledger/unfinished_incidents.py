@@ -31,6 +31,7 @@ from . import (
     holdings,
     key_movements,
     location_notes,
+    member_crls,
     signing_register,
     standing,
     unexpired_certificates,
@@ -70,6 +71,7 @@ def find(
     steps += find_for_compromised_hosts(states)
     steps += find_for_retired_hosts(vault, archives, states, banned, hosts, list_shared)
     steps += [Obligation(Kind.FINISH_DEPARTURE, person=owner) for owner in departures.list_unfinished(vault)]
+    steps += _find_stale_crl_files(vault, archives, banned, states, hosts)
     steps = _mark_steps_from_list(vault, steps)
     return sorted(steps, key=lambda step: (step.host, step.person, step.key_id))
 
@@ -137,6 +139,21 @@ def _find_unwanted_requests(
     if banned:
         for request in unwanted_requests.find_of_keys(vault, set(hosts).difference(retired), banned):
             yield Obligation(Kind.DENY_REQUEST, key_id=request.key_id, request=request.reference)
+
+
+def _find_stale_crl_files(
+    vault: Vault, archives: Archives, banned: Set[str], states: Mapping[str, standing.HostState], hosts: Collection[str]
+) -> list[Obligation]:
+    """Return a step for each ``crl_file`` that accepts a stolen, retired or departed key, with the latest such key."""
+    missing = member_crls.find_missing_revocations(vault, set(hosts) - states.keys())
+    if not missing:
+        return []
+    retired = [host for host, state in states.items() if state.is_retired]
+    ended = {*banned, *standing.find_departed_keys(vault, {item.revoked_key_id for item in missing})}
+    if retired:
+        ended.update(_find_own_keys(vault, archives, retired))
+    latest = {(item.host, item.key): item.revoked_key_id for item in missing if item.revoked_key_id in ended}
+    return [Obligation(Kind.UPDATE_CRL_FILE, host, key_id, location) for (host, location), key_id in latest.items()]
 
 
 def find_certified_by_stolen_cas(vault: Vault, hosts: Collection[str]) -> list[tuple[str, str]]:

@@ -18,6 +18,8 @@ from plays.story import create_scene
 from simulation import exit_table, pki, services
 from simulation.exit_table import PASSES, change_item, damage_file, delete_file, set_variables, switch_off
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import key_notes
+
 END_PLAY = "{ansible.builtin.meta: end_play}"
 
 
@@ -323,6 +325,40 @@ def test_the_report_names_the_own_task_that_has_ended_a_replacement(table):
         del fleet.site.hosts["host1"]["keyops_rotation_notify"]
 
     table.check([THEFT, notify("host1", END_PLAY), check_report], PASSES)
+
+
+@pytest.mark.parametrize("incident", [THEFT, DEPARTURE])
+def test_the_status_fails_while_a_crl_file_lacks_the_revocation(table, incident):
+    with table.restore() as fleet:
+        incident(fleet)
+        item = fleet.get_item("host2", "member")
+        undeclare("host2", "member")(fleet)
+        fail_once(fleet)
+
+        outcome = fleet.play("status")
+        assert not outcome.succeeded and "KL058 Unfinished: the crl_file of host2:" in outcome.message
+
+        fleet.site.hosts["host2"]["keyops_keys"].append(item)
+        fleet.succeed("apply")
+        fleet.succeed("status")
+
+
+def test_an_older_crl_that_has_the_revocation_does_not_fail_the_status(table, monkeypatch):
+    with table.restore() as fleet:
+        add_revocations = key_notes.add_revocations
+
+        def add_later(*arguments):
+            fleet.clock.advance(minutes=1)
+            add_revocations(*arguments)
+
+        monkeypatch.setattr(key_notes, "add_revocations", add_later)
+        THEFT(fleet)
+        fleet.succeed("compromise")
+        fleet.clock.advance(days=21)
+        fleet.play("apply", limit="host1")
+
+        screen = fleet.play("status").screen
+        assert "OLD CRL" in screen and "KL058" not in screen
 
 
 def run_compromise(fleet):

@@ -85,6 +85,11 @@ def remove_roots(fleet):
 
 def leave_out_member(fleet):
     assert "member.key still accepts a revoked certificate" in fleet.play("retire_host", limit="host1").message
+    for report in ("status", "audit"):
+        outcome = fleet.play(report)
+        assert not outcome.succeeded and "KL058" in outcome.screen
+    fleet.play("apply", limit="host2")
+    assert "KL058" not in fleet.play("status").screen
 
 
 def copy_banned_key(fleet):

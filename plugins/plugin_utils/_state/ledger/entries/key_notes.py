@@ -15,7 +15,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from .....module_utils._base.errors import FormatError
-from .....module_utils._base.formats import canonical, paths
+from .....module_utils._base.formats import canonical, paths, times
 from .....module_utils._pki.keys.identity import key_id_of_certificate
 from .....module_utils._protocol import key_rotation
 from ...vault import paging
@@ -286,19 +286,32 @@ def read_certificates_by_digest(vault: Vault, digests: Collection[str]) -> list[
     return sorted(certificates)
 
 
-def add_revocations(vault: Vault, revokers: Mapping[str, str]) -> None:
+def add_revocations(vault: Vault, revokers: Mapping[str, str], crl_times: Mapping[str, str] | None = None) -> None:
     """Record in the vault that certificates are revoked.
 
     ``revokers`` says, by certificate digest, who reported the revocation: ``issuer`` (the CA) or ``operator``.
+    ``crl_times`` has, by digest, the thisUpdate of a CRL that lists the certificate. It becomes the note's time.
     """
-    objects = {
-        paths.revocation(digest): notes.dump(_REVOCATION_FORMAT, by=revoker) for digest, revoker in revokers.items()
-    }
+    now = times.format_time(times.now())
+    objects = {}
+    for digest, revoker in revokers.items():
+        created = (crl_times or {}).get(digest) or now
+        objects[paths.revocation(digest)] = notes.dump(_REVOCATION_FORMAT, by=revoker, created=created)
     vault.create(objects)
 
 
 def read_revocation_time(vault: Vault, digest: str) -> str | None:
-    """Return when the revocation of a certificate was noted, or None if it has no valid note."""
+    """Return the time from which CRLs list a revoked certificate, or None if it has no valid note."""
     for note in notes.read(vault, [paths.revocation(digest)], _REVOCATION_FORMAT, ("by",)):
         return note["created"]
     return None
+
+
+def list_revoked_after(vault: Vault, time: str) -> dict[str, str]:
+    """Return, by digest, the result of ``read_revocation_time`` for each certificate for which it is later."""
+    found = {}
+    for path, content in paging.read_each(vault, paging.walk_paths(vault, paths.REVOKED), _PAGE_SIZE):
+        note = notes.load(content, _REVOCATION_FORMAT, ("by",))
+        if note and note["created"] > time:
+            found[path.removeprefix(paths.REVOKED)] = note["created"]
+    return found
