@@ -9,6 +9,9 @@ breaking_changes:
   - >-
     ``retire_host`` now gives the new CRLs to each ``crl_file`` and notifies its services, so that they reject the retired host at once. If you use
     ``--limit``, include those hosts.
+  - >-
+    The status and the audit now fail while a ``crl_file`` accepts the revoked certificate of a stolen, retired or departed key (KL058), and while a
+    delivered certificate is banned or revoked and has no successor (KL059). Run ``apply`` for the former, and deliver new keys for the latter.
 bugfixes:
   - >-
     A stolen key's certificate that only a former CA had recorded stayed valid. Every declared CA that is not offline now revokes its recorded

@@ -103,7 +103,7 @@ def _report(task: ControllerTask[protocol.Options]) -> TaskResult:
             *status_findings.find_unusable_certificates(certificates.rows, items),
             *status_findings.find_expired_crls(certificates.expired_crls, items),
             *status_findings.find_exposed_volumes(volumes),
-            *delivery_findings.find_expired(delivered),
+            *delivery_findings.find_unusable(delivered),
             *status_findings.find_unreliable_groups(survey, task.params["recovery_groups"], times.now()),
             *missing_records.find(task.vault, survey, index.key_ids),
         ]

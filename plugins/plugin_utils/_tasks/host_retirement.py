@@ -307,7 +307,7 @@ def _retire(
         "serials": [certificate.description["serial"] for certificate in certificates],
         "left": obligations.list_left(still_open),
         "lines": _format_report(
-            task, survey, plan, revoked, _list_last_sections(task, hosts, still_open, bool(crl_files))
+            task, survey, plan, revoked, _list_last_sections(task, hosts, still_open, crl_files, members)
         ),
         "_members": sorted({file.host for file in crl_files}),
         "_crl_entries": revoked.entries,
@@ -634,15 +634,20 @@ def _find_shared_successors(
 
 
 def _list_last_sections(
-    task: ControllerTask[protocol.Options], hosts: Sequence[str], still_open: Sequence[Obligation], has_members: bool
+    task: ControllerTask[protocol.Options],
+    hosts: Sequence[str],
+    still_open: Sequence[Obligation],
+    crl_files: Sequence[member_crls.CrlFile],
+    members: Members,
 ) -> list[compromise_report.Section]:
     """Return what the operator must do after a retirement. A report with nothing of that kind has no such section."""
     if not (task.check_mode or task.params["finish"]):
         return []
     is_open = bool(obligations.list_open(still_open))
-    condition = "Once this playbook succeeds, remove" if is_open or has_members else "Remove"
+    condition = "Once this playbook succeeds, remove" if is_open or crl_files else "Remove"
     listed = [host for host in hosts if host in task.hosts]
     advice = [f"{condition} {host} from the inventory. Until then, apply fails for it." for host in listed]
+    advice += stale_crl_files.list_advice(crl_files, members)
     sections = compromise_report.list_closing_sections(still_open, advice, task.check_mode)
     return [(heading, lines) for heading, lines in sections if lines != [compromise_report.NOTHING]]
 

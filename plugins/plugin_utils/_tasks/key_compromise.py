@@ -188,7 +188,10 @@ def _run_theft(task: ControllerTask[protocol.Options], history: HistoryIndex, me
         still_open += _list_from_vault(task, survey, key_ids, copies, still_open)
 
     sections = _list_sections(task, survey, key_ids, undecided, old_hsm_keys, copies, revoked, disks)
-    advice = _list_advice(task, survey, key_ids, ca_key_ids, copies, revoked)
+    advice = [
+        *_list_advice(task, survey, key_ids, ca_key_ids, copies, revoked),
+        *stale_crl_files.list_advice(crl_files, members),
+    ]
     devices = stolen_disk_keys.list_devices(survey, key_ids)
     return {
         "changed": changed or bool(revoked.newly_revoked),
@@ -356,6 +359,7 @@ def _run_departure(
     still_open += unwanted_requests.list_obligations(remaining)
 
     advice = [*outcome.manual_steps, *(message.format() for message in resolved.advice)]
+    advice += stale_crl_files.list_advice(crl_files, members)
     if outcome.copies:
         advice.append("Remove the keys that may still be on hosts, as described above.")
     if of_other_vaults:

@@ -105,6 +105,28 @@ def test_a_former_issuer_renews_its_crl_while_it_is_declared(fleet, clock, is_no
     items.clear()
 
 
+def test_the_theft_of_a_ca_is_unfinished_until_people_have_new_certificates(fleet):
+    deliver(fleet, "people")
+    stolen = shutil.copy(fleet.issuing["certificate"], fleet.directory)
+
+    def compromise(variables):
+        theft = {"keyops_compromised_certificate": stolen, "keyops_reason": "stolen"}
+        return fleet.play(Run("compromise", {**theft, **variables}), **fleet.variables)
+
+    assert "from a stolen CA: 1001" in compromise({}).screen.partition("Left to do")[2]
+    fleet.run("status", "KL059")
+    fleet.run("audit", "KL059")
+
+    problem_ends.check("certificates-from-stolen-ca", compromise, "the playbook people", lambda _: fleet.run("people"))
+    fleet.run("status")
+
+
+def test_a_lost_device_that_one_run_handles_does_not_fail_the_status(fleet):
+    deliver(fleet, "people")
+    fleet.run("people", keyops_people_lost_device="1001", keyops_reason="lost")
+    fleet.run("status")
+
+
 def test_an_absent_issuer_fails_people_only_when_a_crl_is_due(fleet, clock):
     deliver(fleet, "people")
     fleet.unreachable = {"ca1"}

@@ -24,8 +24,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "certificates-from-stolen-ca",
         Kind.PROBLEM,
-        "Hosts still have certificates from a CA whose key is stolen",
-        "Run `apply` for these hosts, and repeat `compromise`",
+        "Hosts or people still have certificates from a CA whose key is stolen",
+        "Run `apply` for these hosts and `people` for these people, and repeat `compromise`",
     ),
     Entry(
         "key-holder-not-searched",

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Report delivered certificates that expire without a successor, and files and pages that stay on the station."""
+"""Report delivered certificates that lack a successor, and files and pages that stay on the station."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from ....module_utils._base.formats import times
+from ....module_utils._protocol.archive_status import DeliveredRow
 from ..._state.ledger.person import Person
 from ..._state.vault.contract import Vault
 from ..host_survey.survey import HostSurvey
@@ -22,7 +23,7 @@ from .renewal_plans import RenewalSettings
 
 _WAITING_PERIOD = datetime.timedelta(weeks=2)
 #: By a certificate's state, the severity that replaces the usual one.
-_SEVERITIES = {"due": "low", "expired": "high"}
+_SEVERITIES = {"due": "low", "expired": "high", "revoked": "high", "banned": "high"}
 
 
 def add(
@@ -32,32 +33,38 @@ def add(
     ahead_by_host = {host: settings.ahead for host, settings in renewal.items()}
     delivered = deliveries.read(vault, observed.survey.archives, observed.events, ahead_by_host)
 
-    findings = [*_find_expiring(delivered), *_find_waiting(delivered.people.by_id.values(), hosts)]
+    findings = [*_find_unreplaced(delivered), *_find_waiting(delivered.people.by_id.values(), hosts)]
     return replace(observed, delivered=delivered, findings=(*observed.findings, *findings))
 
 
-def find_expired(delivered: Deliveries) -> list[Finding]:
-    """Return the findings about certificates that have expired without a successor."""
-    return [finding for finding in _find_expiring(delivered) if finding.severity == _SEVERITIES["expired"]]
+def find_unusable(delivered: Deliveries) -> list[Finding]:
+    """Return the findings about certificates that are expired, revoked or banned, and have no successor."""
+    return [finding for finding in _find_unreplaced(delivered) if finding.severity == "high"]
 
 
-def _find_expiring(delivered: Deliveries) -> Iterator[Finding]:
-    """Yield a finding for each certificate whose renewal is late. Other findings cover bans and archives."""
+def _find_unreplaced(delivered: Deliveries) -> Iterator[Finding]:
+    """Yield a finding for each certificate whose successor is late. Other findings cover archives."""
     for row in filter(deliveries.needs_successor, delivered.rows):
-        if row["state"] in ("banned", "revoked", "unrecoverable"):
+        if row["state"] == "unrecoverable":
             continue
         kind = "signing" if row["signs"] else "encryption"
-        verb = "expired" if row["state"] == "expired" else "expires"
         yield Finding(
             finding_kinds.DELIVERED_CERTIFICATE_EXPIRING,
             host=row["host"],
             location=f"key of {row['owner']}",
             key_id=row["key_id"],
-            detail=f"the {kind} certificate of {row['owner']} {verb} on {row['expires']}",
+            detail=f"the {kind} certificate of {row['owner']} {_describe_state(row)}",
             subject=row["expires"],
             severity=_SEVERITIES.get(row["state"], ""),
             remedy=f"{delivery_steps.REMEDIES[row['playbook']]}.",
         )
+
+
+def _describe_state(row: DeliveredRow) -> str:
+    if row["state"] in ("banned", "revoked"):
+        return f"is {row['state']}, and has no successor"
+    verb = "expired" if row["state"] == "expired" else "expires"
+    return f"{verb} on {row['expires']}"
 
 
 def _find_waiting(people: Iterable[Person], hosts: Sequence[HostSurvey]) -> Iterator[Finding]:

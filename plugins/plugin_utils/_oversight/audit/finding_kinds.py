@@ -603,7 +603,7 @@ DELIVERED_CERTIFICATE_EXPIRING = Kind(
     id="KL059",
     slug="delivered-certificate-expiring",
     severity="medium",
-    title="Delivered certificate that is expiring or expired",
+    title="Delivered certificate that is expiring, expired or revoked",
     remedy="Deliver a new key to its owner, or record that the owner has left.",
 )
 DELIVERY_NOT_TAKEN = Kind(

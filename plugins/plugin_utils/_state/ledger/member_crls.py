@@ -127,6 +127,12 @@ def _find_lacking(entries: Sequence[CrlEntry], ca_id: str, listed: Collection[in
     return {ca_id for entry in entries if entry["ca_id"] == ca_id and int(entry["serial"], 16) not in listed}
 
 
+def read_crl_times(vault: Vault, entries: Sequence[CrlEntry]) -> dict[str, str]:
+    """Return, by digest, the thisUpdate of the latest CRL of each entry's CA, if that is one of the user's own."""
+    latest = observed_cas.read_all(vault, {entry["ca_id"] for entry in entries}) if entries else {}
+    return {entry["digest"]: latest[entry["ca_id"]]["this_update"] for entry in entries if entry["ca_id"] in latest}
+
+
 def find_missing_revocations(vault: Vault, hosts: Collection[str]) -> list[MissingRevocation]:
     """Return the incidents' revocations of unexpired certificates that these members lack, oldest first.
 

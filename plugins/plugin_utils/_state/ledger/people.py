@@ -138,6 +138,20 @@ def _list_with_invalid_chains(vault: Vault, keys: Sequence[DeliveredKey]) -> lis
     return invalid
 
 
+def list_certified_by_stolen_cas(vault: Vault) -> list[str]:
+    """Return the IDs of the people on staff whose current certificate is invalid only because of a CA."""
+    known = read(vault)
+    owners: dict[DeliveredKey, str] = {}
+    for person in known.by_id.values():
+        if person.left or person.normalized_id in known.departed:
+            continue
+        for entry, (_delivery, key) in person.find_current().items():
+            if entry in person.entries and key.key_id in known.revoked:
+                owners[key] = person.id
+    revoked_themselves = certificate_standing.find_directly_revoked(vault, owners) if owners else set()
+    return sorted({owner for key, owner in owners.items() if key not in revoked_themselves})
+
+
 def list_open_deliveries(vault: Vault, stations: Collection[str]) -> tuple[list[tuple[Person, Delivery]], list[str]]:
     """Return these stations' deliveries that are unfinished or wait to be taken, and the paths of damaged notes."""
     by_id, damaged = person_notes.read_all(vault)

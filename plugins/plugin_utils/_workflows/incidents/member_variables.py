@@ -6,12 +6,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from ....module_utils._base.errors import KeyopsError
+from ..._ansible import key_lists, unreadable_lists
 from ..._ansible.ansible_internals import iterate_host_variables, read_host_variables
+from ..._ansible.variable_names import KEYS
 from ..._ansible.variable_scope import VariableScope
+from ..._items import typed_values
 from .stale_crl_files import Members
 
 
@@ -39,4 +42,25 @@ def read(templar: Any, variables: Mapping[str, Any]) -> Members:
         except KeyopsError:  # the host's own update reports the mistake, and the CRL's date decides meanwhile
             return None
 
-    return Members(has_roots, is_unfinished, read_serials)
+    def list_reloaded(host: str) -> list[str] | None:
+        of_host = read_with_play(host)
+        if not key_lists.is_defined(of_host):
+            return []
+        try:
+            scope = unreadable_lists.open_scope(templar, of_host)
+            items = [item for item in scope.read_items(KEYS, ("crl_file", "reload", "restart")) if item.get("crl_file")]
+            restarted = _list_services(items, "restart")
+            return [name for name in _list_services(items, "reload") if name not in restarted]
+        except KeyopsError:  # an option may need the host's facts
+            return None
+
+    return Members(has_roots, is_unfinished, read_serials, list_reloaded)
+
+
+def _list_services(items: Iterable[Mapping[str, object]], option: str) -> list[str]:
+    """Return the distinct names in the option ``reload`` or ``restart`` of these items."""
+    names: list[str] = []
+    for item in items:
+        if item.get(option):
+            names += map(str, typed_values.read_list({}, item[option], option))
+    return list(dict.fromkeys(names))

@@ -16,9 +16,9 @@ from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.keys import pem
 from ..._custody.recoverability.survey import Survey
-from ..._state.ledger import certificate_standing, unexpired_certificates, unwanted_requests
+from ..._state.ledger import certificate_standing, member_crls, unexpired_certificates, unwanted_requests
 from ..._state.ledger.certificate_chains import Leaf
-from ..._state.ledger.entries import key_notes, observed_cas, reported_revocations
+from ..._state.ledger.entries import key_notes, reported_revocations
 from ..._state.ledger.entries.key_notes import KnownCertificate
 from ..._state.ledger.member_crls import CrlEntry
 from ..._state.ledger.obligations import Kind, Obligation
@@ -276,14 +276,8 @@ def record(vault: Vault, certificates: Iterable[Certificate], status: Revocation
     key_notes.add_certificates(vault, revoked)
     withheld = status.newly_revoked.keys() - status.finished
     reported_revocations.update_withheld(vault, withheld, confirmed=status.finished)
-    key_notes.add_revocations(vault, status.newly_revoked, _read_crl_times(vault, status))
-
-
-def _read_crl_times(vault: Vault, status: RevocationStatus) -> dict[str, str]:
-    """Return, by digest, when one of the user's own CAs has signed the CRL with a new revocation."""
     published = [entry for entry in status.entries if status.newly_revoked.get(entry["digest"]) == "issuer"]
-    latest = observed_cas.read_all(vault, {entry["ca_id"] for entry in published}) if published else {}
-    return {entry["digest"]: latest[entry["ca_id"]]["this_update"] for entry in published if entry["ca_id"] in latest}
+    key_notes.add_revocations(vault, status.newly_revoked, member_crls.read_crl_times(vault, published))
 
 
 def drop_other_serials(serials: Iterable[str], others: Iterable[str], certificates: Iterable[Certificate]) -> list[str]:

@@ -34,11 +34,13 @@ class Members:
         has_roots: Returns whether a host has ``keyops_trusted_roots``, without which no ``crl_file`` is updated.
         is_unfinished: Returns whether a host has begun to update its files, and has not reached the end of that.
         read_serials: Reads a CRL in a host's ``keyops_crls``.
+        list_reloaded: Returns the services that a host only reloads for a ``crl_file``; None if they are unknown.
     """
 
     has_roots: Callable[[str], bool] = lambda _host: True
     is_unfinished: Callable[[str], bool] = lambda _host: False
     read_serials: ReadSerials = lambda _host, _ca_id, _this_update: None
+    list_reloaded: Callable[[str], Sequence[str] | None] = lambda _host: ()
 
 
 def list_obligations(
@@ -59,6 +61,22 @@ def list_obligations(
     listed = {(obligation.host, obligation.location) for obligation in blocked}
     others = [file for file in files if (file.host, file.key) not in listed]
     return [*blocked, *_list_unconfirmed(others, members)]
+
+
+def list_advice(files: Sequence[CrlFile], members: Members) -> list[str]:
+    """Return a step if services get these files only by a reload. No run can see which CRL a service has loaded."""
+    services = []
+    for host in sorted({file.host for file in files}):
+        names = members.list_reloaded(host)
+        services += [f"{name} on {host}" for name in (["the services"] if names is None else names)]
+    if not services:
+        return []
+    listed = escape_controls(join_first(services, _MAX_NAMED_FILES))
+    return [
+        f"A reload can fail silently, and these services get the new crl_file only by a reload: {listed}. Restart "
+        "them, or test that each rejects a revoked certificate whose key you have, for example with "
+        "curl --cert CERTIFICATE --key KEY https://HOST/."
+    ]
 
 
 def _find_outdated(vault: Vault, files: Sequence[CrlFile], list_locations: ListLocations) -> dict[CrlFile, Manager]:

@@ -361,6 +361,18 @@ def test_an_older_crl_that_has_the_revocation_does_not_fail_the_status(table, mo
         assert "OLD CRL" in screen and "KL058" not in screen
 
 
+@pytest.mark.parametrize("option", ["reload", "restart"])
+def test_the_advice_names_a_service_that_gets_the_crl_only_by_a_reload(table, option):
+    with table.restore() as fleet:
+        THEFT(fleet)
+        item = fleet.get_item("host2", "member")
+        item.update({"reload": [], "restart": [], option: "nginx"})
+
+        advice = fleet.play("compromise").screen.partition("Advice, which this run cannot check")[2]
+
+        assert ("only by a reload: nginx on host2. Restart them" in advice) == (option == "reload")
+
+
 def run_compromise(fleet):
     return lambda added: fleet.play("compromise", **added)
 

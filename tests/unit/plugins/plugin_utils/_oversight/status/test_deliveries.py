@@ -125,7 +125,9 @@ def test_a_successor_takes_the_place_of_a_banned_export(site):
     first = deliver(site, "first")
     site.compromise(key_ids=[first])
     assert read_counts(site) == {"banned": 1}
+    assert list_findings(audit(site), "KL059") == [("key of owner", "high")]
     deliver(site, "second")
+    assert not list_findings(audit(site), "KL059")
     assert read_counts(site) == {"valid": 1}
 
 
