@@ -91,6 +91,7 @@ def test_exactly_what_was_planted(world: PlantedFleet, first: str) -> None:
         "KL063",
         "KL064",
         "KL065",
+        "KL066",
     }
     assert "KL002" in first and "limit high" in first
     assert world.outcome["summary"]["hosts_audited"] == 3 and world.outcome["notes"] == []

@@ -371,4 +371,4 @@ def test_a_key_on_an_absent_token_is_not_overlooked(fleet, monkeypatch):
 
     attached.rename(detached)
     without_item = fleet.play("retire_host", {"web1": []}, keyops_host="web1")
-    assert without_item.returncode == 0, without_item.stdout[-3000:]
+    assert without_item.returncode == 2 and "this key stays on the token" in without_item.stdout

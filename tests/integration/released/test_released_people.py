@@ -112,5 +112,6 @@ def test_a_departed_person_returns_with_new_keys(load: Load) -> None:
 
 def test_a_departure_by_address_covers_former_addresses_and_owners(load: Load) -> None:
     old = load("person-renamed")
-    old.play("compromise", keyops_departed_owner="roth@example.com", keyops_reason="resigned")
+    outcome = old.play("compromise", succeeds=False, keyops_departed_owner="roth@example.com", keyops_reason="resigned")
+    assert [problem.id for problem in outcome.problems] == ["key-holder-not-searched"]  # the inventory lacks desk1
     assert list_revoked(old) == list_issued(old)

@@ -44,7 +44,8 @@ def test_a_key_stays_for_a_user_that_only_the_vault_knows(load: Load) -> None:
     old = load("shared-waiting")
     token = old.attach_token(HOSTS)
     old.facts["hosts"]["mail2"]["keyops_keys"] = []
-    old.play("retire_host", keyops_host="mail1", keyops_reason="replaced")
+    outcome = old.play("retire_host", succeeds=False, keyops_host="mail1", keyops_reason="replaced")
+    assert "This run has left the key alone" in outcome.message
     assert token.seen()["mail"]["Private"] == old.facts["old"][:ID_DIGITS]
 
 

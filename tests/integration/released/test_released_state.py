@@ -267,6 +267,7 @@ def test_a_receipt_reveals_a_lost_key_without_the_vault(fleet: story.Scene) -> N
 
 def test_the_status_shows_what_a_recorded_incident_still_lacks(fleet: story.Scene) -> None:
     controller = fleet.machine("controller")
+    controller.hosts = ["rebuilt"]  # its key was registered in the second of its rebuilding, so it may be a new one
     rows = controller.run("archive_status", recovery_groups=fleet.groups())["status"]["next"]
     revocation, rebuilding = (row["command"] for row in rows if row["text"].startswith("Unfinished"))
     assert f"keyops_compromised_keys={outside.key_id(fleet.folder / 'stolen/unrevoked.key')} " in revocation

@@ -18,6 +18,7 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.serialization import Encoding
 from plays import story
 from simulation import pki
+from simulation.player.runs import Outcome
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import key_notes, person_notes
 
@@ -28,7 +29,7 @@ pytestmark = pytest.mark.parametrize("scenarios", ["0221bc5"], indirect=True)
 
 FORMER_ADDRESS = "berg@example.com"
 NEW_ADDRESS = "roth@example.com"
-REFUSAL = "anna_smime_encryption.pem: not added to the address book, because no receipt, issuer or trusted root"
+REFUSAL = "was not added to the address book, because no receipt, issuer or trusted root vouches for it"
 
 
 @pytest.fixture(name="old")
@@ -58,13 +59,22 @@ def get_address(certificate: x509.Certificate) -> str:
     return address
 
 
+def run_people(old: Recording, **variables: object) -> Outcome:
+    """Run ``people``, which may fail only for a certificate that the address book lacks."""
+    outcome = old.try_play("people", **variables)
+    assert not outcome.has_failed_task, outcome.message
+    expected = {"address-book-lacks-certificate"} if REFUSAL in outcome.screen else set()
+    assert {problem.id for problem in outcome.problems} == expected
+    return outcome
+
+
 def deliver_history(old: Recording, reason: str) -> tuple[set[x509.Certificate], str]:
     """Order anna's keys for another device, and return the certificates in its file and the last run's output."""
     order = {"keyops_people_add_device": "anna", "keyops_reason": reason}
     earlier_files = set(list_on_station(old, "files"))
-    request_id = old.play("people", **order).artifacts["keyops_result"]["request_id"]
+    request_id = run_people(old, **order).artifacts["keyops_result"]["request_id"]
     old.approve(request_id, "anna")
-    output = old.play("people", **order).output
+    output = run_people(old, **order).output
     certificates = set()
     for file in set(list_on_station(old, "files")) - earlier_files:
         certificates |= read_certificates(old, file)
@@ -88,9 +98,9 @@ def forge_delivery(old: Recording) -> None:
         person_notes.add(vault, [anna.with_delivery(replace(delivery, number=anna.next_number, keys=(forged,)))])
 
 
-def test_the_former_certificate_stays_published_with_a_warning_until_the_root_is_listed(old: Recording) -> None:
-    output = old.play("people", keyops_strict=True).output
-    assert re.search(f"{REFUSAL}.*keyops_trusted_roots.*The former certificate stays published", output)
+def test_the_former_certificate_stays_published_with_a_problem_until_the_root_is_listed(old: Recording) -> None:
+    output = run_people(old, keyops_strict=True).message
+    assert re.search(f"{REFUSAL}.*The former certificate stays published.*keyops_trusted_roots", output, re.DOTALL)
     assert get_address(read_published(old)) == FORMER_ADDRESS
     assert get_address(read_published(old, "smime_signing")) == NEW_ADDRESS
 
@@ -100,10 +110,10 @@ def test_the_former_certificate_stays_published_with_a_warning_until_the_root_is
     assert not old.play("people").changed
 
 
-def test_the_warning_claims_no_former_certificate_if_none_is_published(old: Recording) -> None:
+def test_the_problem_claims_no_former_certificate_if_none_is_published(old: Recording) -> None:
     for path in list_on_station(old, "certificates"):
         path.unlink()
-    output = old.play("people").output
+    output = run_people(old).message
     assert REFUSAL in output
     assert "stays published" not in output
 
@@ -131,5 +141,5 @@ def test_a_forged_note_is_refused_with_two_issuers(old: Recording, is_root_liste
         del old.facts["shared"]["keyops_trusted_roots"]
     forge_delivery(old)
 
-    assert REFUSAL in old.play("people").output
+    assert REFUSAL in run_people(old).message
     assert read_published(old) == genuine

@@ -122,10 +122,14 @@ def _report_unlisted(candidates: Mapping[str, Candidate], names: list[str]) -> N
 def _report_omission(candidates: Sequence[Candidate], reason: str, remedy_start: str) -> None:
     """Report the people whose current certificate the address book lacks."""
 
+    with_former = {candidate.person.id for candidate in candidates if candidate.keeps_former}
+
     def describe(person_id: str) -> Message:
         text = f"repeat this with {format_option('keyops_people_resend', person_id)} and keyops_reason"
         remedy = remedy_start + offer(text, "resend", person=person_id)
         cause = f"a certificate was not added to the address book, because {reason}"
+        if person_id in with_former:
+            cause += f". {_FORMER_STAYS}"
         return Message("address-book-lacks-certificate", cause, remedy)
 
     shared_problems.report(sorted({candidate.person.id for candidate in candidates}), describe)

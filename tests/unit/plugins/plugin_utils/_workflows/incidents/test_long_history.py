@@ -8,10 +8,12 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
 from collections import Counter
+from itertools import takewhile
 from pathlib import Path
 from unittest import mock
 
@@ -167,6 +169,13 @@ def release(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return directory
 
 
+def list_facts(result):
+    """Return a result without what is left to do, because that release only warned of some of it."""
+    facts = takewhile(lambda line: not line.startswith(("Left to do:", "Advice")), result["lines"])
+    lines = [line.partition(": the thief can decrypt")[0] for line in facts]
+    return {name: value for name, value in result.items() if name not in ("left", "remedies")} | {"lines": lines}
+
+
 @pytest.mark.full
 @pytest.mark.parametrize(("host", "has_groups"), [("mail1", True), ("mail1", False), ("mail2", True), ("db1", True)])
 def test_bans_and_report_are_those_of_release_1_5_0(site, release, host, has_groups):
@@ -189,9 +198,7 @@ def test_bans_and_report_are_those_of_release_1_5_0(site, release, host, has_gro
         result = site.firm.controller.run("key_compromise", _playbook_step=step, **options)
         result = {name: value for name, value in result.items() if not name.startswith("_")}  # new since that release
         # The run has no inventory, and that release did not name the other hosts that the vault shows with these keys.
-        warnings = [line for line in result["lines"] if line.startswith("  The inventory lacks ")]
-        named = [line.split()[3].rstrip(",") for line in warnings]
+        named = re.findall(r"The inventory lacks (\w+)", "\n".join(result["lines"]))
         assert named == (OTHER_HOLDERS[host] if step in REPORTING_STEPS else [])
-        result["lines"] = [line for line in result["lines"] if line not in warnings]
-        assert result == {**expected, "changed": step == "ban"}
+        assert list_facts(result) == list_facts({**expected, "changed": step == "ban"})
         assert list_banned(site.firm.path) == list_banned(copy)

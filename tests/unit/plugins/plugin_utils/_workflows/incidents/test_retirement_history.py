@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -266,6 +267,11 @@ def test_removals_and_revocations_are_those_of_release_1_6_0(site, release, situ
     expected_results = json.loads(released.stdout)
     assert expected_results[-1]["lines"] or situation == "sharer"
     for result, expected in zip(site.run_steps(steps), expected_results, strict=True):
-        result["lines"] = list(takewhile(lambda line: line != "Left to do:", result["lines"]))  # new since that release
+        # These headings are new since that release.
+        result["lines"] = list(takewhile(lambda line: not line.startswith(("Left to do:", "Advice")), result["lines"]))
+        for report in (result, expected):  # the remedies have changed
+            report["lines"] = [
+                re.split(r"\. (?:Remedy: |Have the missing|Unless it is)", line)[0] for line in report["lines"]
+            ]
         for name, value in expected.items():
             assert result[name] == value
