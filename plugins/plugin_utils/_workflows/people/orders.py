@@ -119,8 +119,8 @@ def explain_repetition(
 ) -> Message | None:
     """Return a message if an order starts nothing, although the operator may mean a new event.
 
-    That is a problem if the earlier order has finished, and is too old for this command to be a retry. It is also one if
-    the person has taken all files since they lost a device, because they may have lost those keys too.
+    That is a problem if the earlier order has finished, and is too old for this command to be a retry. It is also one
+    if the person has taken all files since they lost a device, because they may have lost those keys too.
     """
     order = find_repeated(person, kind, reason, now)
     if order is None:

@@ -33,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault impo
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 
 STEPS = {"check": {}, "begin": {"record": True}, "list": {}, "record": {"record": True}, "finish": {"finish": True}}
+REMEDY_START = re.compile(r"\. (?:Remedy: |Have the missing|Unless it is)")
 RELEASE_1_6_0 = "d16da9f"
 RUN_STEPS = """
 import json, pathlib, sys
@@ -270,8 +271,6 @@ def test_removals_and_revocations_are_those_of_release_1_6_0(site, release, situ
         # These headings are new since that release.
         result["lines"] = list(takewhile(lambda line: not line.startswith(("Left to do:", "Advice")), result["lines"]))
         for report in (result, expected):  # the remedies have changed
-            report["lines"] = [
-                re.split(r"\. (?:Remedy: |Have the missing|Unless it is)", line)[0] for line in report["lines"]
-            ]
+            report["lines"] = [REMEDY_START.split(line)[0] for line in report["lines"]]
         for name, value in expected.items():
             assert result[name] == value
