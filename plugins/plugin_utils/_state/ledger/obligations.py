@@ -110,8 +110,12 @@ _PROBLEMS: Mapping[Kind, Callable[[str, Remedy], Message]] = {
 
 
 def list_left(obligations: Iterable[Obligation]) -> list[str]:
-    """Return the result ``left``, for which a playbook's last task fails: each remedy once, in order."""
-    return _describe_all(item for item in obligations if item.kind not in _PROBLEMS)
+    """Return the result ``left``, for which a playbook's last task fails: each remedy once.
+
+    Revocations come first, because a thief can use a certificate until then.
+    """
+    left = [item for item in obligations if item.kind not in _PROBLEMS]
+    return _describe_all(sorted(left, key=lambda item: item.kind is not Kind.REVOKE_STOLEN_KEY))
 
 
 def list_problems(obligations: Iterable[Obligation]) -> list[Message]:
