@@ -252,7 +252,7 @@ def test_a_due_crl_is_reported_until_the_key_is_declared(fleet: Fleet) -> None:
         problems = fleet.run(playbook, succeeds=False).problems
         assert [problem.id for problem in problems] == ["undeclared-key-overdue"] * 2
         assert "a CRL in its crl_file" in problems[0].text and "the CRL of its CA" in problems[1].text
-    assert fleet.list_findings() == [("KL063", "medium", item["key"])]
+    assert fleet.list_findings() == [("KL063", "high", item["key"])]
     playbooks, text = fleet.read_advice(succeeds=False)  # for the agents' certificates
     assert playbooks == set() and f"{item['key']} to keyops_keys" in text
 

@@ -106,21 +106,29 @@ def find_agent_problems(
 
 
 def _find_unproven_groups(survey: Survey, now: datetime.datetime) -> Iterator[Finding]:
-    """Yield a finding for each group on which keys have depended for 30 days, and whose quorum has no current proofs.
+    """Yield a finding for each group whose quorum has no current proofs, although keys have long depended on it.
 
-    A key depends on its best group, unless a quorum of any of its groups has current proofs.
+    That is for 30 days, or for as long as a proof lasts if a quorum has once proven. A key depends on its best group,
+    unless a quorum of any of its groups has current proofs.
     """
-    limit = times.format_time(now - _FIRST_PROOF_PERIOD)
+    first_limit = times.format_time(now - _FIRST_PROOF_PERIOD)
+    later_limit = times.format_time(now - agent_standing.PROOF_VALIDITY)
     routes_by_group: dict[tuple[str, str], Route] = {}
     for assessed in survey.keys.values():
         if not assessed.is_recoverable or any(UNPROVEN not in route.risks for route in assessed.routes):
             continue
         best = assessed.routes[0]
+        limit = later_limit if any(map(_has_ever_proven, assessed.routes)) else first_limit
         if any(route.revision.created <= limit for route in assessed.routes if route.margin >= 0):
             routes_by_group.setdefault((best.group.name, _join_agent_ids(best)), best)
 
     for route in routes_by_group.values():
         yield replace(_build_missing_proofs_finding(route), severity="high")
+
+
+def _has_ever_proven(route: Route) -> bool:
+    """Return whether a quorum has passed a proof, however long ago. An agent who has failed one is not a holder."""
+    return sum(bool(agent.proof) for agent in route.holders) >= route.group.threshold
 
 
 def _collect_routes_by_group(survey: Survey) -> list[list[Route]]:

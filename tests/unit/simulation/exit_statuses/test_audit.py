@@ -57,7 +57,7 @@ ROWS = {
     "nothing, at the lowest threshold": ([fail_at("low")], PASSES),
     "a medium finding": ([prove, EXPIRING], PASSES),
     "a medium finding at the threshold": ([prove, EXPIRING, fail_at("medium")], "KL042"),
-    "overdue proofs": ([wait(days=31)], "KL033"),
+    "overdue proofs": ([wait(days=184), lambda fleet: fleet.succeed("apply")], "KL033"),
     "a high finding": ([expose_key], "KL003"),
     "a high finding in check mode": ([expose_key, use_check_mode], "KL003"),
     "a high finding below the threshold": ([expose_key, fail_at("critical")], PASSES),
