@@ -311,7 +311,7 @@ def stop_managing(simulation: Simulation, remedy: dict, _failed: Run) -> None:
 
 def run_unmanaged(simulation: Simulation, host: Host, location: str) -> None:
     """Run ``apply`` once with an item that makes a key unmanaged."""
+    host.forgotten_items.pop((host.name, location), None)
     host.variables[UNMANAGED_LIST] = [{"key": location, "state": "unmanaged"}]
     simulation.run(Run("apply", limit=host.name, skips_roles=True))
     del host.variables[UNMANAGED_LIST]
-    host.forgotten_items.pop((host.name, location), None)
