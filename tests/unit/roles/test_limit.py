@@ -302,6 +302,16 @@ def test_compromise_succeeds_only_when_all_hosts_were_searched(fleet: Path) -> N
     (fleet / "scene/mail1/mail.key").unlink()
     partial = run(fleet, "compromise", *arguments, "--limit", "localhost,mail1")
     assert partial.status == 2 and "outside --limit or keyops_hosts were not searched: mail2." in partial.text
+
+    # The search is complete, but the vault expects the deleted key until an item says that it is gone.
+    complete = run(fleet, "compromise", *arguments)
+    assert complete.status == 2 and "were not searched" not in complete.text, complete.text
+    assert "If the key is gone, give it an item with state: absent" in complete.text
+    inventory = json.loads((fleet / "hosts.json").read_text())
+    absent = {"key": str(fleet / "scene/mail1/mail.key"), "state": "absent"}
+    inventory["all"]["children"]["mail"]["hosts"]["mail1"]["keyops_keys"] = [absent]
+    (fleet / "hosts.json").write_text(json.dumps(inventory))
+    run(fleet, "apply").assert_done("PLAY RECAP")
     run(fleet, "compromise", *arguments).assert_done("This report is in")
 
 

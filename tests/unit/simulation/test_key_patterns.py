@@ -282,6 +282,10 @@ def test_compromise_asks_the_application_to_replace_a_match(app):
     )
     path.unlink()
     app.write("enc-02.pem")
+    # The vault expects the stolen key until an item says that it is gone.
+    assert "If the key is gone, give it an item with state: absent" in app.run("compromise", False, **incident).message
+    app.other_items.append({"key": str(path), "state": "absent"})
+    app.run("apply")
     app.run("compromise", **incident)
     app.run("archive")
 

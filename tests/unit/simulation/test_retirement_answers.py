@@ -77,16 +77,16 @@ class FullPass(HistoryIndex):
         return key_movements.read(self._vault, hosts)
 
 
-def predict(task, inventory):
+def predict(task, inventory, members):
     """Return the result of a task in check mode, or its error. The host would really remove its state at the finish."""
     prediction = replace(task, check_mode=True, params={**task.params, "finish": False})
     try:
-        return host_retirement.run(prediction, inventory)
+        return host_retirement.run(prediction, inventory, members)
     except KeyopsError as error:
         return type(error), str(error)
 
 
-def predict_from_full_pass(task, inventory):
+def predict_from_full_pass(task, inventory, members):
     def read_all(vault, groups, _key_ids):
         return read_survey(vault, groups)
 
@@ -95,7 +95,7 @@ def predict_from_full_pass(task, inventory):
         mock.patch.object(host_retirement, "HistoryIndex", FullPass),
         mock.patch.object(retiring_survey, "read_partial_survey", read_all),
     ):
-        return predict(without_index, inventory)
+        return predict(without_index, inventory, members)
 
 
 def assert_same_answers(text: str) -> None:
@@ -107,9 +107,9 @@ def assert_same_answers(text: str) -> None:
         prerequisites.require("cryptsetup-bin")
     answers = []
 
-    def compare_and_run(task, inventory):
-        answers.append((predict(task, inventory), predict_from_full_pass(task, inventory)))
-        return host_retirement.run(task, inventory)
+    def compare_and_run(task, inventory, members):
+        answers.append((predict(task, inventory, members), predict_from_full_pass(task, inventory, members)))
+        return host_retirement.run(task, inventory, members)
 
     with mock.patch.object(action, "run", compare_and_run):
         result = history.replay(commands)

@@ -60,20 +60,27 @@ def rekey_ca(office):
 
 def steal_ca(office):
     stolen = read_ca_key_id(office.ca)
-    office.succeed("compromise", keyops_compromised_keys=[stolen], keyops_reason="stolen")
+    theft = {"keyops_compromised_keys": [stolen], "keyops_reason": "stolen"}
+    outcome = office.play("compromise", **theft)
+    assert not outcome.succeeded
+    assert [problem.id for problem in outcome.problems] == ["certificates-from-stolen-ca"]
     office.run_nightly()
+    office.succeed("compromise", **theft)
     assert read_ca_key_id(office.ca) != stolen
     office.read_certificate().verify_directly_issued_by(read_ca(office.ca))
 
 
 def write_off_archive(office):
     office.write_off()
-    outcome = office.run_nightly()
     if office.holder == HOST:  # it still has the key
-        assert any(
-            "its archive was written off.\nRemedy: Run the playbook archive" in text for text in outcome.warnings
-        )
+        outcome = office.play(office.nightly, "mail1")
+        assert not outcome.succeeded
+        assert [problem.id for problem in outcome.problems] == ["unrecoverable-key-in-use"]
+        assert "its archive was written off" in outcome.message
+        assert "Remedy: Run the playbook archive" in outcome.message
         office.succeed("archive", "mail1")
+    else:
+        office.run_nightly()
 
 
 def restore_vault(office):

@@ -348,7 +348,8 @@ def test_a_banned_key_is_found_after_its_item_has_got_another_label(host):
     (step,) = host.bench.succeed("key_compromise", found={"mail1": found}, **options)["left"]
     assert "object=www;" in step
     retirement = host.bench.succeed("host_retirement", host="mail1", reason="replaced", found=found, **host.groups)
-    assert any("object=www;" in line and "is banned" in line for line in retirement["lines"])
+    (step,) = retirement["left"]
+    assert "object=www;" in step and "this key is banned, but it stays" in step
     assert key_id not in json.dumps(retirement["results"])
 
     (location,) = [row["key"] for row in found["results"] if row["key_id"] == key_id]
