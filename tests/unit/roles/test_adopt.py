@@ -47,7 +47,8 @@ def test_check_mode_shows_the_file_and_an_incomplete_or_empty_search_fails(tmp_p
     code, text = run(tmp_path, inventory, "keyops.lifecycle.adopt", "--check", "--diff")
     assert code == 2 and "fatal: [web2]" in text and "fatal: [web1]" not in text, text
     assert f'+ - key: "{tmp_path}/etc/www.key"' in text and f"Commented out: {tmp_path}/etc/{TEMPLATE}.key" in text
-    assert "[WARNING]: web1:" in text and "fatal: [web3]" in text and "no directory was searched" in text, text
+    assert f"[ERROR]: web1: {typo}: is not a directory" in text and text.count("(search-path-missing)") == 1, text
+    assert "fatal: [web3]" in text and "no directory was searched" in text, text
     assert not (tmp_path / "keyops-adopt").exists()
 
 

@@ -288,7 +288,9 @@ def test_a_missing_keystore_that_is_its_own_certificate_is_lost_with_or_without_
     assert "KL031" in app.run("audit", succeeds=False).message
 
     app.item = {"key": str(app.write("other.pem")), "usage": "key_agreement", "accept_declared_usage": True}
-    app.run("archive")
+    archived = app.run("archive", succeeds=False)
+    assert [problem.id for problem in archived.problems] == ["lost-key-without-item"]
+    assert str(path) in archived.message and "other.pem" in app.list_archived()
     assert "KL061" in app.run("audit", succeeds=False).message
 
 

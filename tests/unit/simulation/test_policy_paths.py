@@ -25,6 +25,11 @@ def play(world, playbook, **variables):
     return playbooks.play(world.build_site(), Run(playbook, variables))
 
 
+def check_fails_only_for_the_ca(outcome):
+    assert not outcome.succeeded and CA_RULE in outcome.message
+    assert {problem.id for problem in outcome.problems} == {"ca-key-violates-policy"}, outcome.message
+
+
 def read_key_id(item):
     return key_id(Path(item["key"]))
 
@@ -37,11 +42,13 @@ def test_ca_against_the_policy_only_renews_and_revokes(simulation, is_ca_on_cont
     assert play(world, "provision").succeeded
     world.variables["keyops_policy"] = ENCRYPTED_CA
 
-    rotated = play(world, "rotate", keyops_rotate_key_ids=[read_key_id(item)])
-    assert rotated.succeeded and CA_RULE in rotated.screen
+    first = read_key_id(item)
+    check_fails_only_for_the_ca(play(world, "rotate", keyops_rotate_key_ids=[first]))
     stolen = read_key_id(item)
+    assert stolen != first
     answered = play(world, "compromise", keyops_compromised_keys=[stolen], keyops_reason="a test")
-    assert answered.succeeded and CA_RULE in answered.screen and read_key_id(item) != stolen
+    check_fails_only_for_the_ca(answered)
+    assert read_key_id(item) != stolen
 
     directory = world.desk / "audit"
     scanned = world.desk if is_ca_on_controller else world.authority.key_path.parent

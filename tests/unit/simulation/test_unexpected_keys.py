@@ -26,6 +26,19 @@ def succeed(simulation, playbook, **variables):
     return outcome
 
 
+def fail_for_overwritten_key(simulation, playbook):
+    outcome = simulation.run(Run(playbook))
+    assert not outcome.succeeded
+    assert [problem.id for problem in outcome.problems] == ["archived-key-overwritten"], outcome.message
+    return outcome
+
+
+def accept_loss(simulation, item):
+    item["lost"] = "replace"
+    succeed(simulation, "provision")
+    del item["lost"]
+
+
 def add_host(simulation, name, shared=None):
     host = simulation.world.add_host()
     if name.startswith("hsm-"):
@@ -116,16 +129,20 @@ def test_accepted_loss_puts_the_former_key_into_use(simulation, name):
     assert simulation.state.find_key(item["key"]) is former
 
 
-def test_rollback_by_hand_succeeds_and_names_the_overwritten_key(simulation):
+def test_rollback_by_hand_fails_until_the_overwritten_key_is_given_up(simulation):
     host, item = add_host(simulation, "backup")
     succeed(simulation, "provision")
     former, lost = rotate(simulation, item)
     for path in (Path(item["key"]), Path(item["certificate"])):
         next(host.keys_dir.glob(f"{path.name}*{former.key_id[:16]}")).rename(path)
 
-    for playbook in ("rotate", "provision"):
-        assert f"{lost.key_id[:16]}... is lost" in succeed(simulation, playbook).screen
+    assert f"{lost.key_id[:16]}... is lost" in succeed(simulation, "rotate").screen
+    failed = fail_for_overwritten_key(simulation, "provision")
+    assert f"{lost.key_id[:16]}... is lost" in failed.screen
+    assert f"{lost.key_id[:16]}... was overwritten by the key {former.key_id[:16]}" in failed.message
 
+    accept_loss(simulation, item)
+    succeed(simulation, "provision")
     assert "is lost" not in succeed(simulation, "rotate").screen
     assert simulation.state.find_key(item["key"]) is former
 
@@ -136,9 +153,12 @@ def test_status_says_how_to_end_a_rollback_by_hand(simulation):
     former, _lost = rotate(simulation, item)
     for path in list(host.keys_dir.glob(f"*.{former.key_id[:16]}")):
         path.rename(path.with_suffix(""))
-    succeed(simulation, "provision")
+    fail_for_overwritten_key(simulation, "provision")
 
-    assert f"rotate -e keyops_rotate_key_ids={former.key_id}" in succeed(simulation, "status").screen
+    status = simulation.run(Run("status"))
+    assert not status.succeeded and "KL064" in status.message
+    assert f"rotate -e keyops_rotate_key_ids={former.key_id}" in status.screen
+    accept_loss(simulation, item)
     rotate(simulation, item)
     assert "UNUSABLE" not in succeed(simulation, "status").screen
 

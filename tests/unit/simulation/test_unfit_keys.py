@@ -166,7 +166,7 @@ def test_only_people_with_a_former_ca_are_named_and_moved(office, kind):
 @pytest.mark.parametrize("ca_host", [None, "ca1"])
 def test_a_renewal_waits_for_an_expiring_ca_but_a_joiner_does_not(simulation, ca_host):
     office = MailOffice(simulation, PERSON, ca_host)
-    office.add_ca("short", days=90)
+    ca = office.add_ca("short", days=90)
     office.supply()
     office.world.clock.advance(days=70)
     office.variables["keyops_people"].append({"id": "ben", "name": "Ben", "email": "ben@example.com"})
@@ -176,10 +176,21 @@ def test_a_renewal_waits_for_an_expiring_ca_but_a_joiner_does_not(simulation, ca
 
     office.world.clock.advance(days=10)
 
+    accepted = []
+    if ca_host:  # the CA's host is asked, and reports its own certificate too
+        problems = office.play("people").problems
+        assert {problem.id for problem in problems} == {"overdue-issuing-ca", "renewal-for-people-overdue"}
+        today = times.now().date().isoformat()
+        accepted.append({"id": "overdue-issuing-ca", "place": ca["certificate"], "reason": "a test", "expires": today})
+
+    def run(added):
+        return office.play("people", keyops_audit_accepted=accepted + added.get("keyops_audit_accepted", []))
+
     def renew_ca(_problem):
+        accepted.clear()
         office.succeed("rotate", "ca1")
 
-    problem_ends.check("renewal-for-people-overdue", lambda added: office.play("people", **added), "Renew", renew_ca)
+    problem_ends.check("renewal-for-people-overdue", run, "Renew", renew_ca)
     assert office.take_files() == 1
 
 
