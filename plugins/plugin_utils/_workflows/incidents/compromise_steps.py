@@ -251,7 +251,8 @@ def _list_for_removal(keys: Sequence[IdentifiedKey]) -> Iterator[Obligation]:
     matches = [key for key in keys if key.is_match]
     if matches:
         remove = _offer_for_copies(f"remove {_join(matches)}", "remove_file", matches)
-        remedy = "Make the application start a new key, " + remove + ", and run this again."
+        release = ", run apply once with an item that has its path and state: absent, and run this again."
+        remedy = "Make the application start a new key, " + remove + release
         yield from _build_for_copies(Kind.REMOVE_COPY, matches, remedy)
 
     keys = [key for key in keys if not key.is_match]
