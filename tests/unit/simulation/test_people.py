@@ -302,7 +302,7 @@ def test_a_device_gets_new_keys_at_once_and_the_old_ones_after_a_quorum(staff_si
     assert not any(key.signs for key in staff_site.list_keys(old))
 
     staff_site.clock.advance(days=10)
-    _succeed(staff_site, **order)
+    assert [problem.id for problem in staff_site.run(**order).problems] == ["order-not-started"]
     assert not staff_site.take(person)
 
 
