@@ -17,6 +17,7 @@ import yaml
 from plays import local_play, story
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import subjects
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed
@@ -213,8 +214,10 @@ def asked_again(scene: story.Scene, name: str, value: Any) -> tuple[str, list[st
     scene.archive(host)
     asked.update(scene.requester(host))
     first = host.run("recovery_request", **asked)
-    again = host.run("recovery_request", **asked, **{name: value})
-    return "the same request" if again["request_id"] == first["request_id"] else "a new request", again["warnings"]
+    with messages.hold() as reported:
+        again = host.run("recovery_request", **asked, **{name: value})
+    problems = [message.format() for message in reported if message.id == "request-keeps-its-expiry"]
+    return "the same request" if again["request_id"] == first["request_id"] else "a new request", problems
 
 
 def asked_for_another(scene: story.Scene, name: str, value: Any) -> tuple[str, list[str]]:

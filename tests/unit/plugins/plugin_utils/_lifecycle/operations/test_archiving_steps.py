@@ -428,14 +428,16 @@ def test_an_agent_whom_only_the_records_name_is_recorded_as_having_left(scene, a
 
 
 @pytest.mark.parametrize(("lost", "state"), [([], "archived"), (["agent-2"], "refused")])
-def test_a_declined_handover_refuses_only_an_unrecoverable_key(scene, archive, host, vault, key_id, lost, state):
+def test_a_declined_handover_refuses_only_an_unrecoverable_key(
+    scene, archive, host, vault, key_id, lost, state, reported
+):
     archive(host)
     replace_first_agent(scene)
     (new_id,) = [agent.agent_id for agent in read_agents(scene) if agent.name == "agent-4"]
     handover_notes.add(vault, new_id, handover_notes.HandoverState("declined", "wrong code"))
     result = archive(host, recovery_groups=[{**scene.groups()[0], "lost": lost}])
     assert list_states(result) == [state]
-    assert has_warning(result, "wrong code")
+    assert any(message.id == "handover-declined" and "wrong code" in message.cause for message in reported)
 
 
 def test_an_invalid_record_causes_a_warning_that_the_event_repeats(archive, host, vault, key_id):
