@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._messages.catalogue import entries
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.audit import gathered_facts
 
 PACKAGE = "ansible_collections.keyops.lifecycle.plugins."
@@ -216,7 +217,7 @@ def asked_again(scene: story.Scene, name: str, value: Any) -> tuple[str, list[st
     first = host.run("recovery_request", **asked)
     with messages.hold() as reported:
         again = host.run("recovery_request", **asked, **{name: value})
-    problems = [message.format() for message in reported if message.id == "request-keeps-its-expiry"]
+    problems = [entries.complete(message).format() for message in reported if message.id == "request-keeps-its-expiry"]
     return "the same request" if again["request_id"] == first["request_id"] else "a new request", problems
 
 
