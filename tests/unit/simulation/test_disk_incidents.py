@@ -238,7 +238,7 @@ def test_a_merge_names_later_checks_and_a_migration_keeps_them(disk_site):
     copy = {"path": str(shutil.copy(vault_path, vault_path.with_name("copy.db")))}
     luks_images.kill_slot(disk_site.image, 1)
     disk_site.audit(succeeds=False, vault=copy)
-    assert "freezes/disk/" in disk_site.run("merge", vault_copy=copy["path"]).screen
+    assert "freezes/disk/" in disk_site.run("merge", succeeds=False, vault_copy=copy["path"]).message
 
     disk_site.audit(succeeds=False)
     destination = {"path": str(vault_path.with_name("new.db"))}
