@@ -4,7 +4,7 @@
 
 """Find an intermediate CA's earlier certificates that lack one of its item's limits.
 
-Whoever has the CA's key can present any of its valid certificates, so a new limit takes effect only once the earlier
+A holder of the CA's key can present any of its valid certificates, so a new limit takes effect only once the earlier
 ones are revoked. Nothing is revoked unasked, because the chains of installed certificates contain them. A root's
 certificate cannot be revoked, and is left out.
 """
