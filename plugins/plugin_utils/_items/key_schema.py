@@ -241,7 +241,7 @@ class DeclaredKey(TypedDict, total=False):
     state: Annotated[
         str,
         Option(
-            "`absent` [removes the key](removal.md). `unmanaged` "
+            "`absent` [removes the key](keys.md#removing-a-key). `unmanaged` "
             "[keeps it, but ends its management](../how-to/change-a-key.md#stop-managing-a-key-but-keep-it).",
             ["private_key"],
             "replacement",
@@ -250,8 +250,7 @@ class DeclaredKey(TypedDict, total=False):
     regenerate: Annotated[
         str,
         Option(
-            "[When to replace](key-files.md#existing-keys-and-regenerate) an existing key that does not "
-            "match the item.",
+            "[When to replace](keys.md#existing-keys-and-regenerate) an existing key that does not match the item.",
             ["private_key"],
             "replacement",
         ),
@@ -409,7 +408,7 @@ class DeclaredKey(TypedDict, total=False):
     shared_hsm: Annotated[
         str,
         Option(
-            "A name for the HSM on which [several hosts share](shared-hsm.md) this key.",
+            "A name for the HSM on which [several hosts share](tokens.md#a-shared-hsm) this key.",
             ["private_key", "key_rotation"],
             "tokens",
         ),

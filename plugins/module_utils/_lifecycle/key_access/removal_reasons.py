@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The closed list of reasons for which a private key may be destroyed (docs/reference/removal.md).
+"""The closed list of reasons for which a private key may be destroyed (docs/reference/keys.md).
 
 Each reason follows from a kind of evidence (removal_evidence.py), and key_removal.py issues no ``Permit`` without one.
 The controller plans with the same rules, through ``would_suffice``.

@@ -57,5 +57,5 @@ def refuse_lost_label(token: OpenToken, location: str, certificate: str | None, 
         raise KeyExists(
             f"the key {key_id[:16]}... (ID {private.object_id}) is intact, but has its first label {private.label!r} "
             f"again, because the token has lost the object that held its label {lost_label!r}. Restore that object "
-            "from the device's backup, or set the label again (docs/reference/token-rotation.md, A label is lost)"
+            "from the device's backup, or set the label again (docs/reference/token-devices.md, A label is lost)"
         )

@@ -122,7 +122,7 @@ FILE_FORM = Risk(
 SHARED_KEY = Risk(
     "A key stays on a shared token; a host seems to have given up a key that it still uses; a successor from "
     "before a theft is activated",
-    "A removal still needs its own [reason](reference/removal.md)",
+    "A removal still needs its own [reason](reference/keys.md#removing-a-key)",
 )
 OBSERVATION = Risk(
     "A false or missing report or warning; a run that fails for work that does not exist",

@@ -17,7 +17,7 @@ from simulation.checks.transition import Transition, require
 _NEVER_FAIL_IN_CHECK_MODE = ("compromise", "retire_host")
 #: These write reports on every run.
 _REPORTS = ("audit", "status", "adopt", "import_keys")
-#: The warning for a key on a token that other hosts may use (docs/reference/shared-hsm.md).
+#: The warning for a key on a token that other hosts may use (docs/reference/tokens.md).
 _SHARED_TOKEN_KEY = re.compile("is also in use on|other hosts may use it")
 
 

@@ -53,7 +53,7 @@ def check_no_sharer_loses_its_key(step: Transition) -> Iterator[str]:
 def _is_switched_for(step: Transition, host: Host, name: str) -> bool:
     """Return whether a rotation has switched a signing key to one for which the host has a certificate.
 
-    SoftHSM cannot relabel the old key, so the switch destroys it before the services are notified (shared-hsm.md).
+    SoftHSM cannot relabel the old key, so the switch destroys it before the services are notified (tokens.md).
     """
     if not step.run.includes("rotate") or name != TOKEN_TLS_KEY:
         return False
