@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 ---
-# Request a decision to destroy archived keys or release a hold, or carry out an approved decision (docs/reference/retention.md):
+# Request a decision to destroy archived keys or release a hold, or carry out an approved decision (docs/reference/vault.md):
 #   ansible-playbook -i inventory keyops.lifecycle.decide -e keyops_purpose=destroy -e keyops_key_owner=... -e 'keyops_reason="..."'
 #   ansible-playbook -i inventory keyops.lifecycle.decide -e keyops_purpose=destroy -e keyops_decision_id=...
 - name: Require localhost within the limit

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Write a deposit for an escrow agency, or store its receipt (docs/reference/escrow.md):
+# Write a deposit for an escrow agency, or store its receipt (docs/reference/vault.md):
 #   ansible-playbook -i inventory keyops.lifecycle.deposit -e keyops_deposit_group=notary -e keyops_deposit_file=... -e keyops_deposit_key=...
 #   ansible-playbook -i inventory keyops.lifecycle.deposit -e keyops_deposit_receipt=... -e keyops_deposit_receipt_certificate=...
 - name: Require localhost within the limit

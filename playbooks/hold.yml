@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 ---
-# Place a legal hold, which prevents the destruction of archived keys (docs/reference/retention.md):
+# Place a legal hold, which prevents the destruction of archived keys (docs/reference/vault.md):
 #   ansible-playbook -i inventory keyops.lifecycle.hold -e keyops_key_owner=alice@example.com -e 'keyops_reason="lawsuit 12 O 345/26"'
 - name: Require localhost within the limit
   ansible.builtin.import_playbook: imports/check_hosts.yml

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Verify a deposit and sign a receipt, on the escrow agency's own machine (docs/reference/escrow.md):
+# Verify a deposit and sign a receipt, on the escrow agency's own machine (docs/reference/vault.md):
 #   ansible-playbook keyops.lifecycle.verify_deposit -e keyops_deposit_file=... -e keyops_depositor_certificate=... -e keyops_deposit_receipt=...
 #     -e keyops_deposit_key=...
 - name: Require localhost within the limit

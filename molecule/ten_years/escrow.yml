@@ -1,5 +1,5 @@
 ---
-# As docs/reference/escrow.md says, from the deposit to the release.
+# As docs/reference/vault.md says, from the deposit to the release.
 - name: Make the keys of both sides
   hosts: localhost
   gather_facts: false

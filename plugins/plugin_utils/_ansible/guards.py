@@ -110,7 +110,7 @@ CSR = PolicyCheck(
     "A CSR is created",
     ("algorithms", "archive", *_EXTENSION_RULES),
     refuses=True,
-    exceptions="Only the audit and `rotate` apply cryptoperiods, because a key's age may be unknown.",
+    exceptions="Only the audit and `apply` check cryptoperiods, because a key's age may be unknown.",
 )
 CERTIFICATE = PolicyCheck(
     "A new certificate is installed",

@@ -204,7 +204,7 @@ def _build_result(task: ControllerTask[protocol.Options], results: list[protocol
     if results:
         deposit_paths = task.vault.list(paths.DEPOSITS, limit=100)
         if any(not path.startswith(paths.MERGED_LOGS) for path in deposit_paths):
-            cause = "escrow agencies have deposits, which may still hold these keys (docs/reference/escrow.md)"
+            cause = "escrow agencies have deposits, which may still hold these keys (docs/reference/vault.md#escrow)"
             messages.report(Message("deposits-keep-destroyed-keys", cause))
     return {"changed": any(row["changed"] for row in results), "results": results}
 

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The playbooks of docs/reference/escrow.md: a deposit, its verification, the receipt, and a release by letters."""
+"""Escrow in docs/reference/vault.md: a deposit, its verification, the receipt, and a release by letters."""
 
 from __future__ import annotations
 

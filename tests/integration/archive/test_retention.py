@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The playbooks of docs/reference/retention.md: ask for a destruction, approve it, carry it out."""
+"""Destruction in docs/reference/vault.md: ask for it, approve it, carry it out."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def test_ask_approve_and_destroy(tmp_path: Path) -> None:
     }
     output = controller.playbook(host, "decide", {"keyops_purpose": "destroy", **decided, **certificate})
     assert re.search(r"TASK \[Destroy\] \*+\nchanged", output), output[-2000:]
-    page = (CHECKOUT / "docs/reference/retention.md").read_text()
+    page = (CHECKOUT / "docs/reference/vault.md").read_text()
     step = re.search(r"<!-- step: verify -->\n```sh\n(.*?)```", page, re.DOTALL)[1]
     named = {"FILE": str(tmp_path / "destroyed.json"), "CERTIFICATE": str(tmp_path / "office.pem")}
     said = subprocess.check_output(["sh", "-c", step], env={**os.environ, **named, "TMPDIR": str(tmp_path)}, text=True)

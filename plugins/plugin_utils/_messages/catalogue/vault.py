@@ -270,7 +270,7 @@ ENTRIES: tuple[Entry, ...] = (
         Kind.ADVICE,
         "The new deposit is written. The previous one is from a newer state of the vault or from another vault, so it "
         "is kept under another name",
-        "Tell the agency to keep its copy too. Each vault needs a deposit file of its own (docs/reference/escrow.md)",
+        "Tell the agency to keep its copy too. Each vault needs a deposit file of its own (docs/reference/vault.md)",
         is_about_host=False,
     ),
 )

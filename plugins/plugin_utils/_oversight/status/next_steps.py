@@ -220,7 +220,7 @@ def _recommend_for_alarms(status: Status) -> Iterator[_Step]:
     if status["alarms"]:
         text = (
             "Check the evidence of each alarm. If the key signs, revoke its certificates, replace it, and destroy its "
-            "archive (docs/reference/retention.md)."
+            "archive (docs/reference/vault.md#destroy-archived-keys)."
         )
         yield _Step(offer(text, "investigate"))
 

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The examples of docs/how-to/write-a-policy.md have the effects that the page describes."""
+"""The examples of docs/reference/policy.md have the effects that the page describes."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import PolicyRefused
 
-PAGE = Path(__file__).parents[6] / "docs/how-to/write-a-policy.md"
+PAGE = Path(__file__).parents[6] / "docs/reference/policy.md"
 RULES, EXCEPTION, ACCEPTANCE = re.findall(r"^```yaml\n(.*?)^```$", PAGE.read_text(), re.DOTALL | re.MULTILINE)
 
 
