@@ -275,7 +275,7 @@ def _build_response_error(setting: Setting, response: ServerResponse, action: st
         return VaultForbidden(
             f"settings: this credential may not {action} {setting.path}; specify an administrator's credential in "
             "vault, and check the namespace: policy paths for a namespace must start with its name "
-            "(docs/how-to/production.md)"
+            "(docs/how-to/openbao.md)"
         )
 
     errors = response.errors

@@ -36,7 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
-PAGE = Path(__file__).parents[3] / "docs/reference/acme.md"
+PAGE = Path(__file__).parents[3] / "docs/how-to/tls.md"
 
 
 @pytest.fixture(name="pebble", scope="module")
@@ -255,7 +255,7 @@ def test_the_account_key_of_certbot(pebble: Pebble, tmp_path: Path, key_type: st
 
 
 def test_the_issuers_of_the_page_are_issuers() -> None:
-    texts = re.findall(r"^```yaml\n(keyops_issuer:.*?)^```$", PAGE.read_text(), re.DOTALL | re.MULTILINE)
+    texts = re.findall(r"^```yaml\n(keyops_issuer:\n  acme:.*?)^```$", PAGE.read_text(), re.DOTALL | re.MULTILINE)
     assert len(texts) == 2
     for text in texts:
         issuer = yaml.safe_load(text.replace("{{ inventory_dir }}", "/inventory"))["keyops_issuer"]

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The scenario of test-a-role.md, run as it stands, and what keeps its agents, who ask nobody, from real keys."""
+"""The scenario of own-role.md, run as it stands, and what keeps its agents, who ask nobody, from real keys."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
+from manual.tutorial import read_sections
 from plays import story
 
 ROOT = Path(__file__).parents[3]
@@ -86,7 +87,7 @@ def test_no_agent_approves_by_itself_elsewhere(tmp_path: Path) -> None:
 
 
 def _page() -> str:
-    return (ROOT / "docs/how-to/test-a-role.md").read_text()
+    return read_sections("docs/how-to/own-role.md")["Test the role"]
 
 
 def _move_keys_to_vars(role: Path) -> None:

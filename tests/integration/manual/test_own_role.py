@@ -28,7 +28,7 @@ pytestmark = pytest.mark.full
 
 _PAGE = CHECKOUT / "docs/how-to/own-role.md"
 #: The page's two ways: a role with its own list, and one that passes on the inventory's.
-_OWN_LIST, _INVENTORY_LIST = _PAGE.read_text().split("## Keep the list in the inventory")
+_OWN_LIST, _INVENTORY_LIST, _ = re.split("## Keep the list in the inventory|## Test the role", _PAGE.read_text())
 
 
 @pytest.fixture

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The commands of docs/how-to/production.md and docs/reference/openbao-operations.md, on three real servers."""
+"""The commands of docs/how-to/openbao.md, on three real servers."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ pytestmark = pytest.mark.full
 
 
 DOCS = Path(__file__).resolve().parents[3] / "docs"
-PAGE = (DOCS / "how-to/production.md").read_text() + (DOCS / "reference/openbao-operations.md").read_text()
+PAGE = (DOCS / "how-to/openbao.md").read_text()
 STEPS = dict(re.findall(r"<!-- step: ([a-z ]+) -->\n```sh\n(.*?)```\n", PAGE, re.DOTALL))
 
 

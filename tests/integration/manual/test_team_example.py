@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Run the commands of docs/how-to/team.md on examples/team, with a real OpenBao server and the trial's hosts.
+"""Run the commands that production.md and its README give for examples/team, with OpenBao and the trial's hosts.
 
 Two operators and the CI job each have their own clone, home directory and logins. The job installs the collection from
 the repository's tarball; the operators use this checkout, which is faster.
@@ -22,6 +22,8 @@ from manual.team_example import CHECKOUT, Team, read_commands, start_team
 from plays import story
 
 pytestmark = pytest.mark.full
+
+_README = "examples/team/README.md"
 
 
 @pytest.fixture(scope="module")
@@ -60,7 +62,7 @@ def test_two_operators_and_a_ci_job(team: Team) -> None:
 
 def _issue_card(team: Team, operator: Shell) -> None:
     operator.run(f"export CARD_PIN=trial-pin SOFTHSM2_CONF={team.hosts}/softhsm2.conf")
-    operator.run(*read_commands("An employee joins"))
+    operator.run(*read_commands("An employee joins", _README))
     team.verify("station/alice-encryption.pem", "-purpose", "smimeencrypt", "-verify_email", "alice@example.com")
     team.verify("station/alice-signing.pem", "-purpose", "smimesign", "-verify_email", "alice@example.com")
     assert not (team.hosts / "station/alice-encryption.key").exists()
@@ -68,7 +70,7 @@ def _issue_card(team: Team, operator: Shell) -> None:
 
 def _lose_and_recover_key(team: Team, operator: Shell, officer: Shell) -> None:
     """Request the key in one account, and recover it in the other."""
-    request, recover = read_commands("A key is lost")
+    request, recover = read_commands("A key is lost", _README)
     request = request.replace("/etc/keyops", f"{team.hosts}/web1")
     lost = team.read_public_key("web1/uploads.key")
     (team.hosts / "web1/uploads.key").unlink()
@@ -83,7 +85,7 @@ def _lose_and_recover_key(team: Team, operator: Shell, officer: Shell) -> None:
 
 
 def _revoke_card(team: Team, operator: Shell) -> None:
-    operator.run(*read_commands("An employee leaves"))
+    operator.run(*read_commands("An employee leaves", _README))
     assert team.is_revoked("station/alice-encryption.pem")
     assert team.is_revoked("station/alice-signing.pem")
     assert not team.is_revoked("web1/tls.pem")

@@ -257,7 +257,7 @@ def test_the_vault_says_how_its_keys_are_opened(cluster: Cluster, trier: Permiss
     path "keyops/config" { capabilities = ["create", "read", "update"] }
     """
     admin = {"backend": "openbao", "url": cluster.nodes[0].url, "ca_cert": str(cluster.ca_cert)}
-    admin["token"] = cluster.token("administrator", policy)  # as docs/how-to/production.md had it in an earlier release
+    admin["token"] = cluster.token("administrator", policy)  # as the manual had it in an earlier release
     gone = {"keyops_vault_removed_agents": ["3" * 64]}
     output = " ".join(role(cluster, **ALL, **gone, keyops_vault_admin=admin).split())
     assert 'add to its policy: path "keyops/data/README"' in output and "changed=0" in output and "status=2" in output

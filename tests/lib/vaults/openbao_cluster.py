@@ -6,7 +6,7 @@
 
 One directory contains ``ca.pem``, ``root-token``, ``unseal-key``, ``cluster.json`` (the nodes' addresses) and a
 subdirectory for each node with its configuration, storage and log. Keeping a single unseal key and a root token in
-files is for tests only; a real cluster is unsealed and administered by people (docs/how-to/production.md).
+files is for tests only; a real cluster is unsealed and administered by people (docs/how-to/openbao.md).
 
     tests/lib/vaults/openbao_cluster.py up DIRECTORY [N [AUDIT-FILE]]    starts N nodes (default 3), or the stopped ones
     tests/lib/vaults/openbao_cluster.py down DIRECTORY                   stops the nodes and removes the directory

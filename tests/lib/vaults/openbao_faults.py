@@ -194,7 +194,7 @@ class FaultyCluster(Cluster):
     def _restart(self, node: Node) -> None:
         """Kill, restart and unlock an OpenBao server that led the cluster before a simulated fault.
 
-        Without a restart, OpenBao 2.7.2 may remain a second leader or refuse writes (see production.md).
+        Without a restart, OpenBao 2.7.2 may remain a second leader or refuse writes (see openbao.md).
         """
         time.sleep(0.5)  # expose the clients to the node's behaviour before the restart
         self.kill(node)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Back up an OpenBao cluster as production.md describes: save a Raft snapshot, and restore it into a new cluster.
+"""Back up an OpenBao cluster as openbao.md describes: save a Raft snapshot, and restore it into a new cluster.
 
     openbao_snapshot.py save DIRECTORY FILE                                  from the cluster in DIRECTORY
     openbao_snapshot.py restore DIRECTORY FILE OLD-DIRECTORY [AUDIT-FILE]    into a new cluster in DIRECTORY

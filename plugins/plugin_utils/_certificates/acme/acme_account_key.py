@@ -88,7 +88,7 @@ def _parse_json_web_key(content: bytes, path: str) -> tuple[Any, Any]:
 def _build_missing_error(path: str) -> KeyNotFound:
     return KeyNotFound(
         f"acme.account_key: there is no key at {path} on the controller; restore it, or generate one with "
-        "private_key (docs/reference/acme.md)"
+        "private_key (docs/how-to/tls.md)"
     )
 
 

@@ -378,7 +378,7 @@ OPEN_TO_QUANTUM_COMPUTERS = Kind(
     remedy=(
         "Have the agents generate post-quantum keys (keyops-agent enrol). Then run the playbook agents until it has "
         "added the layer, and the shares without it are destroyed. The layer protects only ML-KEM keys and disk keys, "
-        "so also replace RSA, EC and X25519 keys (docs/how-to/post-quantum.md)."
+        "so also replace RSA, EC and X25519 keys (docs/how-to/change-a-key.md)."
     ),
 )
 GROUP_UNPROVEN = Kind(

@@ -115,7 +115,7 @@ def _check_chain(step: Transition, host: Host, name: str) -> None:
     require(not is_revoked, "3: revoked", f"{subject} presents a revoked certificate")
 
     if step.after.files[host.items[name]["certificate"]] in step.ledger.chainless_files:
-        # The archive has no chain (docs/reference/fleet.md, "Recover"). Such a key never does a TLS handshake.
+        # The archive has no chain (roles/recovery/README.md). Such a key never does a TLS handshake.
         chain[1:] = [step.world.authority.certificate]
 
     anchor = step.world.authority.root
