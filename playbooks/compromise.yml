@@ -6,7 +6,7 @@
 #   ansible-playbook -i inventory keyops.lifecycle.compromise -e keyops_compromised_certificate=www.pem -e "keyops_reason='public backup'"
 # Or name keyops_compromised_keys (key IDs) or keyops_compromised_host. A ban is permanent: run it with --check first.
 # Also: keyops_rebuilt, keyops_spared_keys, keyops_revoke_first, keyops_revoked_by_hand, keyops_compromise_report, keyops_officer_vault, keyops_hosts.
-# When a person leaves, name keyops_departed_owner instead; keyops_returned reverses that (docs/how-to/employee-leaves.md).
+# When a person leaves, name keyops_departed_owner instead; keyops_returned reverses that (docs/reference/people.md).
 - name: Require localhost within the limit, and a host to search
   ansible.builtin.import_playbook: imports/check_hosts.yml
   vars:

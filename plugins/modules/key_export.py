@@ -57,7 +57,7 @@ options:
           - V(windows) is the format that Windows 10 and Server 2019 write and import. It uses the same algorithms with
             fewer iterations.
           - V(legacy) is triple DES with SHA-1, for programs that support nothing else.
-          - The collection's C(docs/reference/delivery.md) lists which programs support each profile.
+          - The collection's C(docs/reference/people.md) lists which programs support each profile.
         type: str
         choices: [modern, windows, legacy]
         default: modern

@@ -3,7 +3,7 @@
 
 """Export keys for their owners: to password-protected files, optionally encrypted to the owner, or to tokens.
 
-Only this module deliberately copies a private key out of its file (delivery.md), and a file always has a password:
+Only this module deliberately copies a private key out of its file (people.md), and a file always has a password:
 
 1. An export is read, validated (export_sources.py) and compared (export_plan.py) before any of it is written. Its error
    holds back no other export.

@@ -83,8 +83,8 @@ class Station:
         ]
 
     def password_of(self, dest: Path) -> str:
-        """What the owner finds in the vault with the commands of docs/reference/delivery.md."""
-        page = (local_play.CHECKOUT / "docs/reference/delivery.md").read_text()
+        """What the owner finds in the vault with the commands of docs/reference/people.md."""
+        page = (local_play.CHECKOUT / "docs/reference/people.md").read_text()
         (commands,) = re.findall(r"<!-- step: password from the vault -->\n```sh\n(.*?)```", page, re.DOTALL)
         places = {"VAULT": self.scene.vault_path, "DEST": dest, "KEY": self.folder / "owner.key"}
         variables = {

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Exported files in the programs that their owners have, and the files of those programs here (delivery.md).
+"""Exported files in the programs that their owners have, and the files of those programs here (people.md).
 
 The table there is this test's: what opens and, as far as these versions go, what does not.
 """
