@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Rotate the keys that are due (docs/reference/rotation.md): ansible-playbook -i inventory keyops.lifecycle.rotate [--check --diff]
+# Rotate the keys that are due (docs/reference/apply.md): ansible-playbook -i inventory keyops.lifecycle.rotate [--check --diff]
 #   all keys older than a time:     -e keyops_rotate_before=2026-11-22T12:00:00Z
 #   one of them:                    the same and -e keyops_rotate_only=/etc/keyops/mail.key
 #   new certificates, same keys:    -e keyops_renew_before=2026-11-22T12:00:00Z

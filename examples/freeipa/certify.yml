@@ -1,5 +1,5 @@
 ---
-# Request a TLS certificate from FreeIPA, for the issuer tasks (docs/reference/company-cas.md). This file has not been run.
+# Request a TLS certificate from FreeIPA, for the issuer tasks (docs/reference/certificates.md). This file has not been run.
 # It requires the collection freeipa.ansible_freeipa, and the variables ipa_client, ipa_user, ipa_password and ipa_service.
 
 - name: Read the CSR

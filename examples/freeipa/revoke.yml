@@ -1,5 +1,5 @@
 ---
-# Revoke a certificate at FreeIPA, for the issuer tasks (docs/reference/company-cas.md). This file has not been run.
+# Revoke a certificate at FreeIPA, for the issuer tasks (docs/reference/certificates.md). This file has not been run.
 # It requires the collection freeipa.ansible_freeipa, and the variables ipa_client, ipa_user and ipa_password.
 
 # The certificate has passed through the key's host, which could have chosen another's serial number.

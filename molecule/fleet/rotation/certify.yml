@@ -1,5 +1,5 @@
 ---
-# The issuer of the rotation (docs/reference/rotation.md): tasks that have one certificate issued by the scenario's CA.
+# The issuer of the rotation (docs/reference/certificates.md): tasks that have one certificate issued by the scenario's CA.
 - name: Fetch the request
   ansible.builtin.slurp:
     src: "{{ keyops_to_certify.request }}"

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The one rule for when a certificate, a CRL or a cryptoperiod is due for renewal (docs/reference/rotation.md).
+"""The one rule for when a certificate, a CRL or a cryptoperiod is due for renewal (docs/reference/apply.md).
 
 Rotation acts on it, provisioning warns, and the audit reports what is overdue. Hosts need the arithmetic too, so that
 is in lead_times.py.

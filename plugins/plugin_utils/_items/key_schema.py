@@ -122,7 +122,7 @@ class DeclaredKey(TypedDict, total=False):
     issuer: Annotated[
         Union[dict[str, Any], str, bool],
         Option(
-            "The [CA](issuers.md) that certifies this key, `self_signed`, or `false` for none.",
+            "The [CA](certificates.md#issuers) that certifies this key, `self_signed`, or `false` for none.",
             ["key_certificate", "key_rotation"],
             "common",
             default="`keyops_issuer`",

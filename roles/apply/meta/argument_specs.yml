@@ -11,7 +11,7 @@ argument_specs:
       - Missing keys are generated, archived and certified. Names and permissions are corrected. Keys that are due are renewed or replaced.
         Each certificate is ordered once, and each service is reloaded once.
       - A key that has vanished while its certificate remains is an error, unless its item has C(lost=replace). The values of C(regenerate)
-        that replace a key are ignored, with a warning. A key's problem fails the host after its other keys.
+        that replace a key are ignored, and the run then fails at its end. A key's problem fails the host after its other keys.
       - The result C(keyops_provisioned.by_key) has each key's C(key_id) and C(certificate), and C(key_changed), C(certificate_changed) and C(changed).
     options:
       keyops_tokens:

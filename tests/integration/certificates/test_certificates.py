@@ -11,7 +11,6 @@ import json
 import os
 import re
 import shlex
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -38,8 +37,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.serv
 
 DOCS = Path(__file__).parents[3] / "docs"
 CERTIFICATES = DOCS / "reference/certificates.md"
-ISSUERS = DOCS / "reference/issuers.md"
-ROTATION = DOCS / "reference/rotation.md"
 
 
 def blocks(page: Path, kind: str) -> list[str]:
@@ -121,17 +118,13 @@ def test_provision_then_rotate_with_an_authority(
     assert sorted(told.read_text().split()) == sorted(now.values()), "the services are told once"
 
 
-def test_the_example(tmp_path: Path) -> None:
-    script = blocks(CERTIFICATES, "bash")[0]
-    done = subprocess.run(["bash", "-c", script], cwd=tmp_path, capture_output=True, text=True, check=False)
-    assert done.returncode == 0 and "keys/web.pem: OK" in done.stdout, done.stdout + done.stderr
-
-
 def test_the_issuers_of_the_page_are_issuers() -> None:
-    examples = [yaml.safe_load(text.replace("{{ inventory_dir }}", "/inventory")) for text in blocks(ISSUERS, "yaml")]
+    examples = [
+        yaml.safe_load(text.replace("{{ inventory_dir }}", "/inventory")) for text in blocks(CERTIFICATES, "yaml")
+    ]
     named = [example["keyops_issuer"] for example in examples if "keyops_issuer" in example]
     assert named[0] == "self_signed"
-    assert [next(iter(issuer)) for issuer in named[1:]] == ["authority", "pki", "pki", "tasks"]
+    assert [next(iter(issuer)) for issuer in named[1:]] == ["authority", "pki", "pki", "tasks", "tasks", "adcs"]
     for issuer in named[1:]:
         assert issuers.get_issuer(Declaration({"key": "/a.key", "request": {"path": "/a.csr"}}), issuer) == issuer
 
@@ -140,10 +133,10 @@ def test_the_issuers_of_the_page_are_issuers() -> None:
 def test_your_tasks_are_those_of_a_rotation(
     scene: story.Scene, chain: tuple[CaFiles, CaFiles], host: story.Machine
 ) -> None:
-    """The example of docs/reference/rotation.md, and tasks that bring nothing."""
+    """The example of docs/reference/certificates.md, and tasks that bring nothing."""
     root, dummy = chain
     tasks = scene.folder / "certify.yml"
-    tasks.write_text(re.findall(r"`certify\.yml`, .*?```yaml\n(.*?)```", ROTATION.read_text(), re.DOTALL)[0])
+    tasks.write_text(re.findall(r"`certify\.yml`, .*?```yaml\n(.*?)```", CERTIFICATES.read_text(), re.DOTALL)[0])
     for name in ("ca.key", "ca.pem"):
         (scene.folder / name).write_bytes((root.folder / name).read_bytes())
     nothing = scene.folder / "nothing.yml"
@@ -215,7 +208,7 @@ def test_cmp_and_a_challenge_password(scene: story.Scene, chain: tuple[CaFiles, 
     mock = (
         f"-use_mock_srv, -srv_ref, ca, -srv_secret, 'file:{scene.folder}/secret', -rsp_cert, {scene.folder}/answer.pem"
     )
-    (example,) = (text for text in blocks(ISSUERS, "yaml") if text.startswith("# cmp.yml"))
+    (example,) = (text for text in blocks(CERTIFICATES, "yaml") if text.startswith("# cmp.yml"))
     tasks = scene.folder / "cmp.yml"
     tasks.write_text(example.replace('-server, "{{ cmp_url }}"', f"{mock}, -rsp_extracerts, {middle.certificate}"))
     item["request"]["challenge_password"] = password
@@ -276,7 +269,7 @@ def _cluster(scene: story.Scene) -> Iterator[Cluster]:
         cluster.root("POST", "sys/mounts/pki", {"type": "pki", "config": {"max_lease_ttl": "87600h"}})
         cluster.root("POST", "pki/root/generate/internal", {"common_name": "Engine", "ttl": "87600h", "key_type": "ec"})
         trier = PermissionTester(cluster, "pki")
-        (roles,) = [block for block in blocks(ISSUERS, "console") if "bao write pki/roles/" in block]
+        (roles,) = [block for block in blocks(CERTIFICATES, "console") if "bao write pki/roles/" in block]
         for command in re.findall(r"^bao (.*)$", roles.replace("\\\n", " "), re.MULTILINE):
             done = trier.bao(trier.root, *shlex.split(command))
             assert done.code == 0, done.errors

@@ -74,7 +74,7 @@ def test_the_manuals_tasks_revoke_for_a_host_that_is_gone(fleet):
     items = [fleet.declare("web1", name, "tls_server", ca.issuer) for name in ("www", "api")]
     assert fleet.provision(**_build_variables(fleet)).succeeded
     refused, accepted = (Path(item["certificate"]).read_text() for item in items)
-    page = (CHECKOUT / "docs/reference/issuers.md").read_text()
+    page = (CHECKOUT / "docs/reference/certificates.md").read_text()
     example = re.search(r"# revoke.yml\n(.*?)```", page, re.DOTALL)[1].replace("/srv/ca", str(ca.directory))
     refusal = f"""
 - ansible.builtin.command: "true"

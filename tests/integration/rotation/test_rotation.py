@@ -101,7 +101,7 @@ def test_a_kill_at_a_random_moment(hosts: Hosts) -> None:
 @pytest.mark.parametrize("what", ["all", "module", "controller"])
 @pytest.mark.parametrize("connection", ["local", "ssh"])
 def test_a_kill_of_the_playbook(hosts: Hosts, what: str, connection: str) -> None:
-    """Whole runs, modules alone, the controller alone; the next run finishes. Certificates as in rotation.md."""
+    """Whole runs, modules alone, the controller alone; the next run finishes. Certificates as in certificates.md."""
     controller = Controller(hosts.scene.folder, environment=OWN_PYTHON, connection=connection)
     for number in range(soak.times(1, soaked=4)):
         rotated = hosts.next()

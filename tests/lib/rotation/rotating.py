@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.rotati
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 from rotation.renewing import Roles
 
-_PAGE = Path(__file__).resolve().parents[3] / "docs/reference/rotation.md"
+_PAGE = Path(__file__).resolve().parents[3] / "docs/reference/certificates.md"
 _CERTIFY = re.compile(r"`certify\.yml`, .*?```yaml\n(.*?)```", re.DOTALL)
 
 #: The functions that have a durable effect during a rotation (for killing.die_after).
@@ -145,8 +145,8 @@ class RotationHost:
     def variables(self, controller: Path) -> dict:
         """Write the task files for a key rotation playbook to the directory ``controller``; return its variables.
 
-        One file issues certificates, and is the example in rotation.md. The other stands in for notifying services, and
-        appends the new key IDs to a file named ``told`` on the test host.
+        One file issues certificates, and is the example in certificates.md. The other stands in for notifying
+        services, and appends the new key IDs to a file named ``told`` on the test host.
         """
         (controller / "certify.yml").write_text(_CERTIFY.search(_PAGE.read_text()).group(1))
         for name in ("ca.pem", "ca.key"):

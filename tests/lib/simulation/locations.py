@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The locations of keys, which are paths or PKCS#11 URIs, as docs/reference/rotation.md describes them."""
+"""The locations of keys, which are paths or PKCS#11 URIs, as docs/reference/apply.md describes them."""
 
 from __future__ import annotations
 

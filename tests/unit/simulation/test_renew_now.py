@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""``keyops_renew_before`` through the playbooks rotate and apply (docs/reference/rotation.md, Renewing now)."""
+"""``keyops_renew_before`` through the playbooks rotate and apply (docs/reference/apply.md, Renewing now)."""
 
 import datetime
 import shutil

@@ -162,7 +162,7 @@ def test_a_failing_task_stops_no_other_certificate_and_is_repeated(site):
 
 def test_the_manuals_command_can_be_repeated_until_it_writes_the_crl(site):
     certificate = _read(site.add_key("www"))
-    page = (CHECKOUT / "docs/reference/issuers.md").read_text()
+    page = (CHECKOUT / "docs/reference/certificates.md").read_text()
     (task,) = yaml.safe_load(re.search(r"# revoke.yml\n(.*?)```", page, re.DOTALL)[1])
     to_revoke = {"serial": f"{_read_serial(certificate):x}", "reason": "keyCompromise"}
     command = jinja2.Template(task["ansible.builtin.shell"]["cmd"]).render(keyops_to_revoke=to_revoke)

@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The rules for a host and a controller whose clocks disagree (docs/reference/rotation.md, "Wrong clocks").
+"""The rules for a host and a controller whose clocks disagree (docs/reference/apply.md, "Wrong clocks").
 
 Either clock may be the wrong one, so no rule trusts one of them alone.
 

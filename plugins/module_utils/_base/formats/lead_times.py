@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Compute when a validity period is due for renewal, and when it is overdue (docs/reference/rotation.md).
+"""Compute when a validity period is due for renewal, and when it is overdue (docs/reference/apply.md).
 
 Runs warn of due work that needs a person. Once it is overdue, they fail, and the audit reports it.
 """

@@ -35,7 +35,7 @@ from ..._state.ledger.commands import format_key_run, format_variable
 from ..._state.vault.contract import Vault
 from .pass_results import PassOutcome
 
-_PAGE = "docs/reference/rotation.md, Cloned hosts"
+_PAGE = "docs/reference/apply.md, Cloned hosts"
 
 
 @dataclass(frozen=True)

@@ -30,7 +30,7 @@ from ..._state.ledger.address_keys import AddressKey, Split
 from ..._state.ledger.commands import format_command, format_limit, format_variables
 from ..._state.vault.contract import Vault
 
-_SHARING_PAGE = "docs/reference/rotation.md, Keys that hosts share"
+_SHARING_PAGE = "docs/reference/apply.md, Keys that hosts share"
 
 
 @dataclass(frozen=True)

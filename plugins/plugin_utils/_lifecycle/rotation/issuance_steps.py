@@ -60,7 +60,7 @@ from ..declaration import unarchivable_keys
 from . import key_losses
 from .actions import REPLACING_STEPS, KeyPlan, NextStep
 
-SHARING_PAGE = "docs/reference/rotation.md, Keys that hosts share"
+SHARING_PAGE = "docs/reference/apply.md, Keys that hosts share"
 
 
 @dataclass(frozen=True)

@@ -53,7 +53,7 @@ BAN = Risk(
 )
 REVOCATION = Risk(
     "A certificate counts as revoked. A file or token CA signs no CRL, even for a real revocation, until its "
-    "operator [dismisses the note](reference/crls.md#lost-records); a repeated `compromise` skips that "
+    "operator [dismisses the note](reference/ca.md#lost-records); a repeated `compromise` skips that "
     "certificate at other kinds of issuers",
     "A note never adds an entry to a CRL, and issuance continues. The CA heeds only notes of unexpired "
     "certificates that it has signed",
@@ -61,7 +61,7 @@ REVOCATION = Risk(
 REPORTED_REVOCATION = Risk(
     "`rotate` replaces the key, even a CA's. A CA's certificate blocks the chains that contain it, until the CA "
     "has another. A file or token CA signs no CRL until its operator "
-    "[dismisses the note](reference/crls.md#lost-records)",
+    "[dismisses the note](reference/ca.md#lost-records)",
     "It adds no entry to a CRL",
 )
 REVOKED_CA = Risk(

@@ -1,5 +1,5 @@
 ---
-# As in docs/reference/rotation.md.
+# As in docs/reference/certificates.md.
 - name: Fetch the request
   ansible.builtin.slurp:
     src: "{{ keyops_to_certify.request }}"

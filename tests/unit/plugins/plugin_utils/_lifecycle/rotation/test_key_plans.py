@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The plan of one key, from facts alone (docs/reference/rotation.md)."""
+"""The plan of one key, from facts alone (docs/reference/apply.md)."""
 
 from __future__ import annotations
 
