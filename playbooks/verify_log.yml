@@ -34,7 +34,7 @@
         fail_on_problems: true
       register: __keyops_log
 
-    - name: Save the head as a job artifact (docs/reference/awx.md)
+    - name: Save the head as a job artifact (docs/reference/schedule.md)
       ansible.builtin.set_stats:
         data:
           keyops_log_head: "{{ __keyops_log.head }}"

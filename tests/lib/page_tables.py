@@ -256,7 +256,7 @@ SCHEMAS: dict[str, Callable[[], str]] = {
     "schemas/inventory.schema.json": render_inventory_schema,
     "schemas/policy.schema.json": (CHECKOUT / "plugins/plugin_utils/_policy/policy.schema.json").read_text,
 }
-MODULES_PAGE = "docs/reference/modules.md"
+MODULES_PAGE = "docs/reference/playbooks.md"
 PAGES = sorted({page for page, _name in TABLES} | {MODULES_PAGE})
 
 

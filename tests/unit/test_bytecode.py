@@ -128,7 +128,7 @@ def test_pythons_variable_prevents_writing(installation):
 
 @pytest.mark.system
 def test_the_manuals_command_compiles_an_installation_beforehand(installation):
-    page = (CHECKOUT / "docs/reference/awx.md").read_text()
+    page = (CHECKOUT / "docs/reference/schedule.md").read_text()
     [command] = re.findall(r"RUN \$PYCMD (-m compileall .+)", page)
     command = command.replace("/usr/share/ansible/collections", str(installation.directory))
     installation.run_python(*shlex.split(command))

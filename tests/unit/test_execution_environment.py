@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What awx.md tells to write down is what the tools and the collection take."""
+"""What schedule.md tells to write down is what the tools and the collection take."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def test_the_image_gets_what_the_collection_needs(collection: Path) -> None:
 
 
 def test_the_definition_is_one(tmp_path: Path) -> None:
-    definition, *dummy = blocks("awx.md")
+    definition, *dummy = blocks("schedule.md")
     (tmp_path / "execution-environment.yml").write_text(yaml.safe_dump(definition))
     (tmp_path / "keyops-lifecycle.tar.gz").touch()
     builder("create", "--output-filename", "Containerfile", folder=tmp_path)
@@ -75,7 +75,7 @@ def test_the_definition_is_one(tmp_path: Path) -> None:
 
 
 def test_the_credential_injects_what_the_vault_option_reads() -> None:
-    dummy, inputs, injectors, *dummy_rest = blocks("awx.md")
+    dummy, inputs, injectors, *dummy_rest = blocks("schedule.md")
     assert set(re.findall(r"E\((BAO_\w+)\)", ModuleDocFragment.DOCUMENTATION)) >= set(injectors["env"])
     used = set(re.findall(r"{{ (\w+) }}", " ".join([*injectors["env"].values(), *injectors["file"].values()])))
     assert used == {field["id"] for field in inputs["fields"]} == set(inputs["required"])

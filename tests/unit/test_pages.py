@@ -195,9 +195,7 @@ def test_stale_names_of_every_form_are_found(tree_names) -> None:
 
 
 def test_every_module_role_and_playbook_has_its_row() -> None:
-    modules, playbooks = (
-        (CHECKOUT / "docs" / "reference" / name).read_text() for name in ("modules.md", "playbooks.md")
-    )
+    playbooks, modules = (CHECKOUT / page_tables.MODULES_PAGE).read_text().split("\n## Roles\n")
     kinds = [CHECKOUT / "plugins" / kind for kind in ("modules", "filter", "test", "lookup", "callback")]
     names = [path.stem for path in FILES if path.parent in kinds and not path.stem.startswith("_")]
     names += {path.relative_to(CHECKOUT).parts[1] for path in FILES if path.is_relative_to(CHECKOUT / "roles")}

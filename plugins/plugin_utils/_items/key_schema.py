@@ -205,8 +205,8 @@ class DeclaredKey(TypedDict, total=False):
     format: Annotated[
         str,
         Option(
-            "`age` for an [age identity file](age.md). With `match`, also `der`, `combined` or `pkcs12`: the "
-            "[format of a recovered key](usage.md#the-format-of-a-recovered-key).",
+            "`age` for an [age identity file](../how-to/disks-and-age.md#age-identities). With `match`, also `der`, "
+            "`combined` or `pkcs12`: the [format of a recovered key](usage.md#the-format-of-a-recovered-key).",
             [
                 "private_key",
                 "key_archive",

@@ -51,7 +51,7 @@ def evaluate_algorithm(policy: Policy, usage: str | None, algorithm: str | None)
     if allowed and not _matches_rule(algorithm, allowed):
         remedy = "generate a new key with an allowed algorithm" if allowed.value else "no key may have this usage"
         if algorithm == "x25519" and allowed.value:
-            remedy += " or, since age has no other, extend the policy with x25519 (docs/reference/age.md)"
+            remedy += " or, since age has no other, extend the policy with x25519 (docs/how-to/disks-and-age.md)"
         return (_build_violation(allowed, usage, f"the algorithm {algorithm} is not allowed", remedy),)
 
     deprecated = rules.get("deprecated_algorithms")

@@ -33,7 +33,7 @@ argument_specs:
         elements: str
       __keyops_disks:  # under its own name, Ansible would evaluate every credential
         aliases: [keyops_disks]
-        description: The host's LUKS volumes, as in C(disks) of the module disk_keys. See C(docs/reference/disks.md).
+        description: The host's LUKS volumes, as in C(disks) of the module disk_keys. See C(docs/how-to/disks-and-age.md).
         type: list
         elements: dict
         default: []

@@ -43,7 +43,7 @@ def run(fleet: NewFleet, *plays: dict) -> str:
 
 
 def test_the_example_changes_nothing_in_a_second_run(fleet: NewFleet, tmp_path: Path) -> None:
-    page = (CHECKOUT / "docs/reference/modules.md").read_text()
+    page = (CHECKOUT / "docs/reference/playbooks.md").read_text()
     (example,) = yaml.safe_load(re.findall(r"```yaml\n(.*?)```", page, re.DOTALL)[0])
     plays = [build_play("mail", include("testing")), example]
 

@@ -87,8 +87,8 @@ def _read_documentation(checkout: Path) -> dict:
 
 def _list_internal_plugins(checkout: Path) -> set[str]:
     """Return the names of the plugins that the manual calls internal."""
-    page = (checkout / "docs/reference/modules.md").read_text()
-    section = page.partition("## Internal plugins")[2]
+    pages = (checkout / "docs/reference").glob("*.md")  # the releases differ in the page that has this section
+    section = "".join(page.read_text().partition("## Internal plugins")[2] for page in pages)
     return set(re.findall("`([a-z_]+)`", section))
 
 

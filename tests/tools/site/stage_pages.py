@@ -45,15 +45,15 @@ def relink(page: Path, root: Path) -> str:
 
 def link_plugins(root: Path) -> None:
     """Link each name in the list of plugins to its generated page, and give that page's title a proper dash."""
-    listing = root / "docs" / "reference" / "modules.md"
-    text = listing.read_text()
+    listing = root / "docs" / "reference" / "playbooks.md"
+    playbooks, heading, text = listing.read_text().partition("\n## Roles\n")  # some playbooks have a lookup's name
     for kind in ("module", "filter", "test", "lookup", "callback", "role"):
         for page in (root / "collection").glob(f"*_{kind}.rst"):
             page.write_text(page.read_text().replace(f" {kind} -- ", f" {kind} \N{EN DASH} ", 1))
             if kind != "role":  # the list links to the README of a role
                 name = page.stem.removesuffix(f"_{kind}")
                 text = text.replace(f"\n| `{name}` |", f"\n| [`{name}`](../../collection/{page.name}) |")
-    listing.write_text(text)
+    listing.write_text(playbooks + heading + text)
 
 
 def adapt_generated_pages(root: Path) -> None:
@@ -73,7 +73,7 @@ def render_navigation(index: str) -> str:
     for group in reference.split("\n| **")[1:]:
         title, rows = group.split("**", 1)
         pages = [f"docs/{page}" for page in re.findall(r"\]\((reference/[\w-]+)\.md\)", rows)]
-        if "docs/reference/modules" in pages:
+        if "docs/reference/playbooks" in pages:
             pages.append("Options and variables <collection/index>")
         sections.append("\n".join(["```{toctree}", f':caption: "Reference: {title}"', ":hidden:", "", *pages, "```"]))
     template = Path(__file__).with_name("navigation.md.in").read_text()

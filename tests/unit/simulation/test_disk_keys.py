@@ -212,8 +212,7 @@ def test_renewed_agents_need_no_new_disk_key(server):
 
 @pytest.mark.full
 def test_the_documented_reencryption_revokes_a_disk_key(server):
-    pages = ("reference/compromise.md", "reference/disks.md", "how-to/disk-does-not-unlock.md")
-    text = "".join((COLLECTION / "docs" / page).read_text() for page in pages)
+    text = (COLLECTION / "docs/how-to/disks-and-age.md").read_text()
     [command] = set(re.findall("`cryptsetup (reencrypt[^`]*)`", text))
     exposed = server.read_key()
     before = luks_images.read_metadata(server.image)["digests"]

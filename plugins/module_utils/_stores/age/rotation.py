@@ -76,7 +76,7 @@ def _require_supported_in_use(file: age_files.IdentityFile) -> None:
     line = file.unsupported_in_use
     if line:
         remedy = offer(
-            "Remove the old X25519 identities instead (docs/reference/age.md#removing-identities). "
+            "Remove the old X25519 identities instead (docs/how-to/disks-and-age.md#removing-identities). "
             "To use X25519 again, move that line to the end",
             "correct",
         )

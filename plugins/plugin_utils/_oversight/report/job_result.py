@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Build ``keyops_result`` from the results that a playbook has registered (docs/reference/awx.md).
+"""Build ``keyops_result`` from the results that a playbook has registered (docs/reference/schedule.md).
 
 AWX makes the result an extra variable of the next job, which would evaluate templates in it. Every text therefore
 passes through ``_sanitize``.
