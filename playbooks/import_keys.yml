@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Archive the encryption keys in a directory of PKCS#12 files (docs/reference/windows.md). Try it with --check first:
+# Archive the encryption keys in a directory of PKCS#12 files (docs/how-to/move-in.md). Try it with --check first:
 #   ansible-playbook -i inventory keyops.lifecycle.import_keys -e keyops_host=office1 \
 #     -e keyops_import_dir=/srv/old-archive -e keyops_import_list=/root/passwords.csv
 - name: Require a known host in keyops_host
@@ -23,7 +23,7 @@
     - name: Require the directory, the list, the vault and the recovery groups
       ansible.builtin.assert:
         that: __keyops_missing | length == 0
-        fail_msg: "Set {{ __keyops_missing | join(', ') }} (docs/reference/windows.md)."
+        fail_msg: "Set {{ __keyops_missing | join(', ') }} (docs/how-to/move-in.md)."
         quiet: true
       vars:
         __keyops_missing: >-

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Take a host out of service: confirm its archives, revoke its certificates, remove its keys and state, distribute the CRLs (docs/reference/compromise.md):
+# Take a host out of service: confirm its archives, revoke its certificates, remove its keys and state, distribute the CRLs (docs/how-to/stolen-key.md):
 #   ansible-playbook -i inventory keyops.lifecycle.retire_host -e keyops_host=mail1 -e "keyops_reason='replaced by mail2'"
 # keyops_host may be a list, or names separated by commas. A host that fails its checks stays in service, and the others are retired.
 # Also: keyops_host_is_gone, keyops_rebuilt, keyops_revoke_removed, keyops_revoked_by_hand, keyops_officer_vault.

@@ -73,7 +73,7 @@ options:
         description:
           - The provider in which Windows stores the keys of a PKCS#12 file, such as V(Microsoft Software Key Storage
             Provider).
-          - If omitted, Windows chooses the provider. See the collection's C(docs/reference/windows.md).
+          - If omitted, Windows chooses the provider. See the collection's C(docs/reference/people.md).
         type: str
       keys:
         description: The keys to export. Only O(exports[].format=pkcs12) supports more than one.

@@ -18,7 +18,7 @@ description:
   - Nothing is archived until every listed file opens, or is accepted in C(keyops_audit_accepted).
   - If a key cannot be imported or raises an alarm, the other keys are processed before the task fails.
   - The passwords are read on the host, and never reach the controller. No file in the directory is changed.
-  - See the collection's C(docs/reference/windows.md).
+  - See the collection's C(docs/how-to/move-in.md).
 options:
   path:
     description:

@@ -117,10 +117,18 @@ not_restored:
       type: str
       returned: success
     reason:
-      description: >-
-        V(untrusted), V(rejected), V(collision), V(diverged), V(destroyed), V(revived), V(signing_key), V(deposit),
-        V(superseded), V(repeat), V(local), V(unknown_signer) or V(unknown). The guide to restoring a backup
-        explains them.
+      description:
+        - V(untrusted) if the object cannot be verified and the copy is not trusted, and V(rejected) if it has failed
+          verification. V(unknown_signer) if no archive record and no recovery group names its signer.
+        - V(collision) if the vault has another revision with the same number, and V(diverged) for a change of agents
+          whose revision the vault lacks or has retired.
+        - V(destroyed) if a decision has destroyed or retired the object, and V(revived) if it is destroyed in the copy
+          but still in the vault.
+        - V(signing_key) for the archive of a key that the vault has registered as a signing key, and V(deposit) if the
+          copy is an escrow deposit, which has the shares of only one group.
+        - V(superseded) if the vault has later information, and V(local) if the object describes only the copy.
+        - V(repeat) for a recovery request, a decision, a letter or a waiting period, which must be started again.
+        - V(unknown) if this release does not read the object.
       type: str
       returned: success
     paths:

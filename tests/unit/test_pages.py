@@ -210,7 +210,8 @@ def test_the_options_of_other_tools_are_translated_to_options_that_exist(section
     known = set(re.findall(r'"(\w+)"', schema))
     known.update(path.stem for path in CHECKOUT.glob("playbooks/*.yml"))
 
-    text = read_sections("docs/how-to/from-other-tools.md")[section]
+    comparison = read_sections("docs/how-to/move-in.md")["Coming from community.crypto or certbot"]
+    text = comparison.split(f"### {section}\n")[1].split("\n### ")[0]
     last_column = "\n".join(re.findall(r"([^|]*)\|$", text, re.MULTILINE))
     named = set(re.findall(r"`(?:request\.)?([a-z][a-z_]+)(?:`|: )", last_column))
     assert len(named) > 4

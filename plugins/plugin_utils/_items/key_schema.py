@@ -291,7 +291,7 @@ class DeclaredKey(TypedDict, total=False):
     former_owner: Annotated[
         str,
         Option(
-            "The former `key_owner`, if that person or service was only [renamed](key-history.md).",
+            "The former `key_owner`, if that person or service was only [renamed](people.md#key-owners).",
             ["key_archive"],
             "archive",
         ),

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A folder of PKCS#12 files moves into the vault with the play of windows.md, and a quorum gives a key back.
+"""A folder of PKCS#12 files moves into the vault with the play of move-in.md, and a quorum gives a key back.
 
 KEYOPS_PKCS12_FILES=200 tests/tools/with-env pytest -s tests/integration/archive/test_pkcs12_folder.py
 """
@@ -20,7 +20,7 @@ import yaml
 from plays import story
 from plays.local_play import Controller
 
-PAGE = Path(__file__).parents[3] / "docs/reference/windows.md"
+PAGE = Path(__file__).parents[3] / "docs/how-to/move-in.md"
 FILES = int(os.environ.get("KEYOPS_PKCS12_FILES", "4"))
 OWNER = "alice@example.com"
 

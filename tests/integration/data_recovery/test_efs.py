@@ -95,7 +95,8 @@ def ask(scene: story.Scene, host: story.Machine, owner: str) -> str:
 
 def of_the_page(places: dict[str, Path]) -> dict:
     """The task of docs/reference/data-recovery.md, with the places of this test."""
-    text = PAGE.read_text().split("```yaml\n")[1].split("```")[0]
+    section = PAGE.read_text().split("\n## EFS files\n")[1]
+    text = section.split("```yaml\n")[1].split("```")[0]
     for written, place in places.items():
         assert text.count(written) == 1, written
         text = text.replace(written, str(place))

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Stolen keys, compromised hosts and retired ones (docs/reference/compromise.md), with hosts on this machine."""
+"""Stolen keys, compromised hosts and retired ones (docs/how-to/stolen-key.md), with hosts on this machine."""
 
 from __future__ import annotations
 

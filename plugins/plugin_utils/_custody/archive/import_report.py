@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Write the report of an import: a CSV row for each key in each file, and for each file without a key (windows.md).
+"""Write the report of an import: a CSV row for each key in each file, and for each file without a key (move-in.md).
 
 Names come from certificates and from the list, so cells are escaped against spreadsheet formulas. Rows are spooled to a
 temporary file, which contains only public facts.

@@ -116,7 +116,7 @@ def describe_exposure(survey: Survey, key_id: str) -> str:
     command = headers.build_command("reencrypt --key-slot YOURS", key.device, key.uuid)
     text = (
         "with the disk or a copy of its header, the thief has the volume key, which a new disk key does not revoke. "
-        f"Only re-encryption does (see docs/reference/compromise.md): {command}. "
+        f"Only re-encryption does (see docs/how-to/disks-and-age.md): {command}. "
         "Earlier images and snapshots stay exposed. If the host was compromised, "
         "first change the volume's passphrases and key files (cryptsetup luksChangeKey)."
     )

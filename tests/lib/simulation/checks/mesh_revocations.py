@@ -65,7 +65,7 @@ def check_theft_reaches_members(step: Transition) -> Iterator[str]:
 
 
 def _awaits_replacement(step: Transition, key: Key) -> bool:
-    """Return whether a reachable host still uses a key, so that its revocation waits (docs/reference/compromise.md)."""
+    """Return whether a reachable host still uses a key, so that its revocation waits (docs/how-to/stolen-key.md)."""
     for host in step.world.list_all_hosts():
         if host.is_reachable and any(step.after.find_key(item["key"]) is key for item in host.items.values()):
             return "Fix what prevented the rotation" in step.outcome.message
