@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a user can do about an error or a message: a text, and its steps for a program (docs/reference/errors.md).
+"""What a user can do about an error or a message: a text, and its steps for a program (schemas/remedy.schema.json).
 
 A remedy is a field of its error, message, row or failure, and reaches the task's result through them.
 

@@ -5,7 +5,7 @@
 """Histories can be reproduced, and one that breaks a promise is shrunk."""
 
 import ast
-import re
+import json
 
 import pytest
 from simulation import history
@@ -63,7 +63,7 @@ def test_a_choice_that_no_longer_exists_makes_a_step_inapplicable():
         choices.one("host", ["host2"])
 
 
-def test_the_manual_has_every_action_that_the_product_offers_and_the_operator_can_follow_it():
+def test_the_schema_has_every_action_that_the_product_offers_and_the_operator_can_follow_it():
     offered = set()
     for path in (COLLECTION / "plugins").rglob("*.py"):
         source = path.read_text()
@@ -71,8 +71,8 @@ def test_the_manual_has_every_action_that_the_product_offers_and_the_operator_ca
             is_offer = isinstance(node, ast.Call) and ast.unparse(node.func).rpartition(".")[2] == "offer"
             if is_offer and len(node.args) == 2 and isinstance(node.args[1], ast.Constant):
                 offered.add(node.args[1].value)
-    section = (COLLECTION / "docs/reference/errors.md").read_text().split("\n## ")[1]
-    first_cells = " ".join(line.split("|")[1] for line in section.splitlines() if line.startswith("| `"))
+    schema = json.loads((COLLECTION / "schemas/remedy.schema.json").read_text())
+    documented = [name for action in schema["properties"]["action"]["oneOf"] for name in action["enum"]]
 
     assert offered and offered <= HANDLERS.keys()
-    assert set(re.findall(r"\w+", first_cells)) == {"action", *HANDLERS}
+    assert sorted(documented) == sorted(HANDLERS)
