@@ -9,14 +9,12 @@ argument_specs:
     version_added: 1.7.0
     description:
       - Missing keys are generated, archived and certified. Names and permissions are corrected. Keys that are due are renewed or replaced.
-        Each certificate is ordered once, and each service is reloaded once.
-      - A key that has vanished while its certificate remains is an error, unless its item has C(lost=replace). The values of C(regenerate)
-        that replace a key are ignored, and the run then fails at its end. A key's problem fails the host after its other keys.
+        A key's problem fails the host after its other keys.
       - The result C(keyops_provisioned.by_key) has each key's C(key_id) and C(certificate), and C(key_changed), C(certificate_changed) and C(changed).
     options:
       keyops_tokens:
         description:
-          - The host's PKCS#11 tokens, as in C(tokens) of the module hsm_token. The role provision initializes missing tokens; the
+          - The host's PKCS#11 tokens, as in C(tokens) of the module hsm_token. The role apply initializes missing tokens; the
             role prepare only checks whether the list is empty.
           - C(reinitialize) does not erase a token that holds a key of C(keyops_keys), or one that the vault knows to be in use.
           - Keys on tokens are items of C(keyops_keys) whose C(key) is a C(pkcs11:) URI.
@@ -128,7 +126,6 @@ argument_specs:
         description:
           - A key is due this long before its certificate or usage period expires, for example V(30d) or V(2mo).
           - It is due no earlier than the last third of that lifetime, or the last half of one under ten days.
-          - The role rotate renews it then, and the role provision warns.
         type: str
         default: 30d
       keyops_rotate_keep:
@@ -156,7 +153,7 @@ argument_specs:
           - Absolute path of a task file on the controller that notifies services when a key or certificate has changed. It is
             included with C(keyops_switched), a list of items with C(key), C(key_id), C(old_key_id) and C(certificate). A new key
             with its first certificate is not listed.
-          - With the role rotate, handlers of your own play can listen to C(keyops key rotated) instead.
+          - With the role apply or rotate, handlers of your own play can listen to C(keyops key rotated) instead.
         type: path
       keyops_apply_recover:
         description:

@@ -7,8 +7,7 @@ argument_specs:
   main:
     short_description: Archive the nonsigning keys of a host
     description:
-      - Archives the nonsigning keys in C(keyops_keys), unless their C(archive) is false. Signing keys are skipped.
-      - A key that is declared as nonsigning is refused if there is evidence that it signs.
+      - A restriction of the role apply that only archives the existing nonsigning keys in C(keyops_keys), unless their C(archive) is false.
     options:
       __keyops_keys:  # under its own name, Ansible would fail for names that use facts
         aliases: [keyops_keys]

@@ -145,7 +145,6 @@ argument_specs:
         description:
           - A key is due this long before its certificate or usage period expires, for example V(30d) or V(2mo).
           - It is due no earlier than the last third of that lifetime, or the last half of one under ten days.
-          - The role rotate renews it then, and the role provision warns.
         type: str
         default: 30d
       keyops_requester_key:

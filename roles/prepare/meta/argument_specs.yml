@@ -40,7 +40,7 @@ argument_specs:
         version_added: 1.1.0
       keyops_tokens:
         description:
-          - The host's PKCS#11 tokens, as in C(tokens) of the module hsm_token. The role provision initializes missing tokens; the
+          - The host's PKCS#11 tokens, as in C(tokens) of the module hsm_token. The role apply initializes missing tokens; the
             role prepare only checks whether the list is empty.
           - C(reinitialize) does not erase a token that holds a key of C(keyops_keys), or one that the vault knows to be in use.
           - Keys on tokens are items of C(keyops_keys) whose C(key) is a C(pkcs11:) URI.

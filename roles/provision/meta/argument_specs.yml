@@ -7,12 +7,11 @@ argument_specs:
   main:
     short_description: Generate keys, archive the nonsigning ones, then obtain certificates
     description:
-      - A nonsigning key is generated and archived, and its receipt is stored, before a certificate is issued for it.
-      - The result C(keyops_provisioned.by_key) has each key's C(key_id) and C(certificate), and C(key_changed), C(certificate_changed) and C(changed).
+      - A restriction of the role apply that renews nothing. Its result is also C(keyops_provisioned.by_key).
     options:
       keyops_tokens:
         description:
-          - The host's PKCS#11 tokens, as in C(tokens) of the module hsm_token. The role provision initializes missing tokens; the
+          - The host's PKCS#11 tokens, as in C(tokens) of the module hsm_token. The role apply initializes missing tokens; the
             role prepare only checks whether the list is empty.
           - C(reinitialize) does not erase a token that holds a key of C(keyops_keys), or one that the vault knows to be in use.
           - Keys on tokens are items of C(keyops_keys) whose C(key) is a C(pkcs11:) URI.
@@ -97,7 +96,6 @@ argument_specs:
         description:
           - A key is due this long before its certificate or usage period expires, for example V(30d) or V(2mo).
           - It is due no earlier than the last third of that lifetime, or the last half of one under ten days.
-          - The role rotate renews it then, and the role provision warns.
         type: str
         default: 30d
         version_added: 1.1.0
@@ -124,7 +122,7 @@ argument_specs:
           - Absolute path of a task file on the controller that notifies services when a key or certificate has changed. It is
             included with C(keyops_switched), a list of items with C(key), C(key_id), C(old_key_id) and C(certificate). A new key
             with its first certificate is not listed.
-          - With the role rotate, handlers of your own play can listen to C(keyops key rotated) instead.
+          - With the role apply or rotate, handlers of your own play can listen to C(keyops key rotated) instead.
         type: path
       keyops_strict:
         description:

@@ -7,10 +7,7 @@ argument_specs:
   main:
     short_description: Rotate keys, archiving and certifying the new ones first
     description:
-      - For each key that is due, a new key is generated, archived and certified. It then replaces the old key, and the services
-        are notified. An old decryption key is kept for its retention period; an old signing key is destroyed, unless it is a CA's.
-      - If a service rejects a signing key, the old one is restored. A key's problem fails the host after its other keys. The next run
-        completes an interrupted one.
+      - A restriction of the role apply that renews and replaces what is due, and generates no first key.
       - For a key on a card that is listed in C(keyops_exports), the new certificate is written to the card.
     options:
       __keyops_keys:  # under its own name, Ansible would fail for names that use facts
@@ -120,7 +117,6 @@ argument_specs:
         description:
           - A key is due this long before its certificate or usage period expires, for example V(30d) or V(2mo).
           - It is due no earlier than the last third of that lifetime, or the last half of one under ten days.
-          - The role rotate renews it then, and the role provision warns.
         type: str
         default: 30d
       keyops_rotate_keep:
@@ -151,7 +147,7 @@ argument_specs:
           - Absolute path of a task file on the controller that notifies services when a key or certificate has changed. It is
             included with C(keyops_switched), a list of items with C(key), C(key_id), C(old_key_id) and C(certificate). A new key
             with its first certificate is not listed.
-          - With the role rotate, handlers of your own play can listen to C(keyops key rotated) instead.
+          - With the role apply or rotate, handlers of your own play can listen to C(keyops key rotated) instead.
         type: path
       keyops_strict:
         description:

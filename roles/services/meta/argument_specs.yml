@@ -46,7 +46,7 @@ argument_specs:
           - Absolute path of a task file on the controller that notifies services when a key or certificate has changed. It is
             included with C(keyops_switched), a list of items with C(key), C(key_id), C(old_key_id) and C(certificate). A new key
             with its first certificate is not listed.
-          - With the role rotate, handlers of your own play can listen to C(keyops key rotated) instead.
+          - With the role apply or rotate, handlers of your own play can listen to C(keyops key rotated) instead.
         type: path
       keyops_state_dir:
         description: Directory on the host for receipts. The default is the same as in the modules.
