@@ -91,7 +91,7 @@ options:
         default: 0
       replace_placeholder:
         description:
-          - Replace a valid self-signed certificate, instead of warning of it, if O(keys[].issuer_id) names another
+          - Replace a valid self-signed certificate, instead of reporting it, if O(keys[].issuer_id) names another
             issuer than V(self_signed). The certificate of a key with O(keys[].usage=certificate_signing) is kept.
           - The roles set this for the keys that have a C(purpose).
         type: bool

@@ -355,7 +355,9 @@ def list_advice(
     parsing_problem = _find_parsing_problem(current)
     if parsing_problem:
         cause = f"{path}: it is kept, but not compared with request, because {parsing_problem}"
-        yield Message("uncompared-certificate", cause, Remedy(f"To replace it and its key, {command}"), place, key_id)
+        remedy = "To replace it and its key, " + offer(command, "replace_key", key_id=key_id)
+        remedy += ". To leave it to another tool, set issuer: false in its item"
+        yield Message("uncompared-certificate", cause, remedy, place, key_id)
     elif inspection["foreign_key"]:
         differences = _list_differences(current, csr)
         if all(_list_differences(current, other) for other in _list_equivalent_csrs(csr, item, item["issuer_id"])):
@@ -379,4 +381,8 @@ def list_advice(
             remedy = Remedy(f"Run {ROTATE.playbook} to replace it")
             yield Message("certificate-from-other-issuer", cause, remedy, place, key_id)
     elif _is_placeholder(current, csr, inspection, item):
-        yield placeholders.explain_kept(path, key_id)
+        if current_issuer:  # the item's CA has no identity yet; once it has, a renewal follows the change of the issuer
+            cause = f"{path}: it is self-signed, and stays in service until the item's CA exists"
+            yield Message("certificate-from-other-issuer", cause, place=place, key_id=key_id)
+        else:
+            yield placeholders.explain_kept(item["key"] or "", path, key_id)

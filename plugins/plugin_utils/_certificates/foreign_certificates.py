@@ -26,7 +26,7 @@ from ...module_utils._pki.usage import usages
 from ...module_utils._protocol.key_certificate import InspectionRow, KeyItem
 from .._state.ledger import certificate_chains
 from .._state.ledger.commands import format_renewal_options, format_rotation_option
-from . import issued
+from . import issued, server_names
 from .current_certificates import HostCsr
 from .issued import IssuedCertificate
 from .issuer_kinds import registry
@@ -34,17 +34,21 @@ from .issuer_kinds.issuer import IssuerContext
 
 
 def list_missing(item: KeyItem, inspection: InspectionRow, csr: HostCsr, current: IssuedCertificate) -> list[str]:
-    """Return the item's alternative names and extended key usages that another tool's certificate does not cover.
+    """Return the item's names and extended key usages that another tool's certificate does not cover.
 
-    Names that are only derived from the subject do not count, because the item does not ask for them.
+    An item without alternative names is identified by its common name. It does not ask for those derived from that.
     """
     if inspection["asked"] or not (item["issuer"] or item["issued"]):
         return []
     try:
         _subject, certified = current.names
-    except CertificateRefused:  # the advice on such a certificate states that it is not compared
+    except CertificateRefused:  # such a certificate has a problem of its own
         return []
-    missing = _list_uncovered(csr.content.alt_names, certified) if item["subject_alt_name"] else []
+    if item["subject_alt_name"]:
+        missing = _list_uncovered(csr.content.alt_names, certified)
+    else:
+        names = server_names.list_uncertified_common_names(csr.content.subject, current.chain[0].subject, certified)
+        missing = [f"the common name {name}" for name in names]
     if current.facts.extended_key_usage:  # without the extension, it allows every purpose
         purposes = set(csr.content.purposes).difference(current.facts.extended_key_usage)
         missing += map(usages.format_extended_key_usage, sorted(purposes))

@@ -36,7 +36,7 @@ class KeyOptions:
         can_certify: Whether the run can obtain a certificate: the item has a CSR and an issuer.
         issuer_id: The identity of the desired issuer, if it is known.
         issuer_not_after: The earliest expiry in that issuer's own chain, if it is known.
-        replaces_placeholder: Whether a self-signed placeholder makes the key due, instead of causing a warning.
+        replaces_placeholder: Whether a self-signed placeholder makes the key due, instead of being a problem.
         is_ca: Whether provisioning reports the key as lost if it is missing, because it is a CA's.
         changed_limits: The options that limit a CA, and differ from its certificate.
         is_selected: Whether ``keyops_rotate_only`` names the key.

@@ -5,7 +5,7 @@
 """Recognize a placeholder: a self-signed certificate where the inventory asks for one from a CA.
 
 A package or a role often installs one, so that a service can start. It is replaced if its item has a ``purpose``;
-otherwise there is a warning. A root is never a placeholder. That is decided by the key's usage, and not by the
+otherwise it is a problem. A root is never a placeholder. That is decided by the key's usage, and not by the
 certificate, because ``openssl req -x509`` marks every certificate as a CA's.
 """
 
@@ -15,7 +15,7 @@ from ...module_utils._base.messages import Message
 from ...module_utils._base.option_specs import SELF_SIGNED
 from ...module_utils._base.playbook_names import PROVISION, ROTATE
 from ...module_utils._base.remedies import Remedy
-from .._state.ledger.commands import format_rotation_option
+from .._state.ledger.commands import format_renewal_options
 
 #: Why a root stays. Typically ``keyops_issuer`` now names this root, and its item has no issuer.
 KEPT_ROOT = "It is a root, so it is kept"
@@ -33,14 +33,15 @@ def must_come_from_ca(usage: str | None, wanted_issuer_id: str | None, installed
     return not installed_issuer_id or installed_issuer_id == SELF_SIGNED
 
 
-def explain_kept(path: str, key_id: str) -> Message:
-    """Return the message about a placeholder that stays in service."""
+def explain_kept(key: str, path: str, key_id: str) -> Message:
+    """Return the problem of a placeholder that stays in service. ``path`` is its file."""
+    place = (key or path).partition("?")[0]
     cause = f"{path}: this certificate is self-signed, and stays in service although a CA is configured"
     remedy = Remedy(
-        f"To replace only the certificate, give the key a purpose in keyops_keys, and run {PROVISION.playbook}. To "
-        f"replace the key too, even with reuse_key, run {ROTATE.playbook} with {format_rotation_option(key_id)}"
+        f"If clients have pinned it, set issuer: false in its item. Otherwise give the key a purpose and run "
+        f"{PROVISION.playbook}, or run {ROTATE.playbook} with {format_renewal_options(place)}"
     )
-    return Message("kept-placeholder", cause, remedy, path, key_id)
+    return Message("kept-placeholder", cause, remedy, place, key_id)
 
 
 def is_own_root(usage: str | None, installed_issuer_id: str | None) -> bool:

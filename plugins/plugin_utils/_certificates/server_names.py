@@ -70,6 +70,17 @@ def is_covered(name: str, alt_names: Sequence[str]) -> bool:
     return name.lower() in listed or wildcard.lower() in listed
 
 
+def list_uncertified_common_names(requested: x509.Name, subject: x509.Name, alt_names: Sequence[str]) -> list[str]:
+    """Return the requested common names that a certificate has neither in its subject nor as an alternative name."""
+    certified = {name.lower() for name in _list_common_names(subject)}
+    certified.update(name.partition(":")[2].lower() for name in alt_names)
+    return [
+        name
+        for name in _list_common_names(requested)
+        if name.lower() not in certified and not is_covered(f"DNS:{name}", alt_names)
+    ]
+
+
 def restore_verbatim_names(content: Content) -> Content:
     """Return a server's CSR content as release 1.0.0 derived it, which copied common names without normalizing them.
 

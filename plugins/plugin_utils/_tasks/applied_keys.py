@@ -612,6 +612,7 @@ def _record_findings(task: _Task, state: RotationState) -> None:
         task.inventory,
         planned,
         state.criteria.compromised,
+        unarchived=[key.key for key in planned if not key.inspected.options.is_archived],
     )
     progress.results = [key.build_result_row() for key in planned]
     progress.remedies += remedies.list_steps(key.reported_remedy for key in planned)

@@ -127,3 +127,16 @@ def test_a_certificate_for_another_purpose_is_a_problem(tmp_path):
     site.install([WWW, SHOP], purposes="clientAuth")
     (problem,) = site.run().problems
     assert problem.id == PROBLEM and "lacks serverAuth" in problem.text
+
+
+@pytest.mark.full(except_first=1)
+@pytest.mark.parametrize(("names", "is_problem"), [([SHOP], True), (["*.example.com"], False)], ids=str)
+def test_the_common_name_counts_if_the_item_has_no_other_name(tmp_path, names, is_problem):
+    site = Site(tmp_path)
+    del site.www["purpose"], site.www["names"]
+    request = {"path": f"{site.www['key']}.csr", "subject": f"CN={WWW}", "extended_key_usage": ["serverAuth"]}
+    site.www.update(usage="authentication", request=request)
+    site.install(names, subject=f"/CN={SHOP}")
+    outcome = site.run()
+    assert [problem.id for problem in outcome.problems] == [PROBLEM] * is_problem
+    assert outcome.succeeded != is_problem, outcome.message

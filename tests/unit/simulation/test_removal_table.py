@@ -38,7 +38,7 @@ signing            gone    gone    gone    gone        gone    gone        gone 
 signing_on_token   gone    gone    gone    gone        gone    gone        gone           gone           gone
 archived           gone    kept    gone    gone        gone    gone        gone           kept           gone
 archived_on_token  gone    kept    gone    gone        gone    gone        gone           kept           gone
-unarchived         fails   kept    fails   fails       kept    gone        gone           kept           fails
+unarchived         fails   kept    fails   fails       fails   gone        gone           kept           fails
 """
 _CA = {"purpose": "ca", "names": ["Root"], "issuer": "self_signed"}
 _OPTIONS = {

@@ -136,7 +136,7 @@ def test_rollback_by_hand_fails_until_the_overwritten_key_is_given_up(simulation
     for path in (Path(item["key"]), Path(item["certificate"])):
         next(host.keys_dir.glob(f"{path.name}*{former.key_id[:16]}")).rename(path)
 
-    assert f"{lost.key_id[:16]}... is lost" in succeed(simulation, "rotate").screen
+    assert f"{lost.key_id[:16]}... is lost" in fail_for_overwritten_key(simulation, "rotate").screen
     failed = fail_for_overwritten_key(simulation, "provision")
     assert f"{lost.key_id[:16]}... is lost" in failed.screen
     assert f"{lost.key_id[:16]}... was overwritten by the key {former.key_id[:16]}" in failed.message

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from faults.outside import key_id
 from issuers.new_fleet import build_issuer
 from plays import problem_ends
 from plays.counted_fleet import CountedFleet
@@ -179,3 +180,34 @@ def test_a_key_whose_archive_is_written_off_is_a_problem_until_it_is_archived_ag
     assert rotate({}).succeeded
     del item["archive"]
     problem_ends.check("unrecoverable-key-in-use", rotate, "playbook archive", lambda _: fleet.run("archive"))
+
+
+def test_an_old_key_that_no_run_archives_is_a_problem_once_its_retention_has_passed(fleet: Fleet) -> None:
+    key = fleet.directory / "host0" / "doc.key"
+    item = {"key": str(key), "usage": "key_agreement", "algorithm": "ec-p256", "archive": False}
+    fleet.hosts["host0"]["keyops_keys"].append(item)
+    fleet.shared["keyops_rotate_keep"] = "1d"
+    assert fleet.apply({}).succeeded
+    assert fleet.apply({"keyops_rotate_key_ids": [key_id(key)]}).succeeded
+    fleet.clock.advance(days=2)
+
+    problem_ends.check(
+        "unarchived-old-key-kept", fleet.apply, "old_keys: expendable", lambda _: item.update(old_keys="expendable")
+    )
+    assert not list(key.parent.glob("doc.key.*"))
+
+
+def test_a_chain_that_cannot_be_written_is_a_problem_unless_the_certificate_is_self_signed(fleet: Fleet) -> None:
+    chain = fleet.directory / "host0" / "chain.pem"
+    fleet.item["chain"] = str(chain)
+    outcome = fleet.apply({})
+    assert outcome.succeeded and "has no chain" in outcome.screen
+
+    fleet.item["issuer"] = False
+    path = Path(fleet.item["certificate"])
+    fleet.certify(str(path.with_suffix(".csr")), str(path))
+    complete = path.read_bytes()
+    path.write_bytes(openssl("x509", stdin=complete))
+
+    problem_ends.check("chain-not-written", fleet.apply, "Append the", lambda _: path.write_bytes(complete))
+    assert chain.exists()

@@ -15,6 +15,7 @@ from ..._base import messages
 from ..._base.errors import FileError, OptionError
 from ..._base.fs import safe_files
 from ..._base.messages import Message
+from ..._base.remedies import Remedy
 from ..._pki.keys import pem
 from ..._protocol import key_services as protocol
 from ..._protocol.common import Diff
@@ -89,8 +90,7 @@ def plan_copies(item: protocol.KeyItem, ders: list[bytes]) -> tuple[CopyUpdate, 
     chain = _choose_chain(ders, existing)
     desired = {"leaf": ders[:1], "chain": chain, "fullchain": ders[:1] + chain}
     if "chain" in paths and not chain:
-        cause = f"{item['chain']}: not written, because {item['certificate']} has no chain"
-        messages.report(Message("no-chain-to-copy", cause, place=item["key"]))
+        messages.report(_explain_missing_chain(item, ders[0], is_outdated=bool(existing["chain"])))
 
     copies = []
     for option, file in old_files.items():
@@ -101,6 +101,21 @@ def plan_copies(item: protocol.KeyItem, ders: list[bytes]) -> tuple[CopyUpdate, 
             new = safe_files.NewFile(paths[option], content, **protection, needs_attributes=True)
             copies.append(CopyUpdate(new, file))
     return tuple(copies)
+
+
+def _explain_missing_chain(item: protocol.KeyItem, leaf: bytes, is_outdated: bool) -> Message:
+    """Return why ``chain`` is not written. ``is_outdated`` is whether that file has another certificate's chain."""
+    # Not at the top: most certificates come with their chain.
+    from ..._pki.keys import root_certificates
+
+    cause = f"{item['chain']}: not written, because {item['certificate']} has no chain"
+    if root_certificates.is_root(leaf) and not is_outdated:
+        return Message("no-chain-to-copy", cause, place=item["key"])
+    remedy = Remedy(
+        f"Append the certificates of its CAs to {item['certificate']}. If it is self-signed or a root has issued it, "
+        "remove chain from its item"
+    )
+    return Message("chain-not-written", cause, remedy, place=item["key"])
 
 
 def _choose_chain(ders: list[bytes], existing: dict[str, list[bytes]]) -> list[bytes]:

@@ -61,6 +61,8 @@ from . import key_losses
 from .actions import REPLACING_STEPS, KeyPlan, NextStep
 
 SHARING_PAGE = "docs/reference/apply.md, Keys that hosts share"
+#: The checks with which the operator asks for another key.
+_REQUESTED_REPLACEMENTS = (Check.NAMED, Check.GENERATED_BEFORE, Check.ALGORITHM)
 
 
 @dataclass(frozen=True)
@@ -186,6 +188,9 @@ def _plan_key_on_shared_token(plan: KeyPlan, options: KeyOptions, refusal: Keyop
     """Plan a key that must not be replaced, because undeclared hosts use its token."""
     if plan.renewable_reasons:
         cause = f"{refusal.cause.removesuffix('.')}. Its certificate is renewed instead, as with reuse_key: true"
+        requested = due_reasons.select(plan.reasons, _REQUESTED_REPLACEMENTS)
+        if any(not reason.futility for reason in requested):
+            return plan.renew_instead(Message("requested-renewal-not-done", cause, refusal.remedy, place=options.key))
         message = Message("renewed-instead-of-replaced", cause, refusal.remedy, place=options.key)
         return replace(plan, state="renew", step=NextStep.CERTIFY, messages=(message,))
     return replace(plan, state="shared", problem=refusal)
@@ -312,7 +317,7 @@ def _plan_without_renewal(plan: KeyPlan, options: KeyOptions, host: HostFacts) -
         cause = f"{options.key}: {options.certificate} has no certificate of this key"
         found.append(Message("certificate-not-installed", cause, _offer_manual_certificate(options), place=options.key))
     if options.certificate and host.certificate and host.certificate.is_placeholder:
-        found.append(placeholders.explain_kept(options.certificate, str(host.key_id)))
+        found.append(placeholders.explain_kept(options.key, options.certificate, str(host.key_id)))
     return plan.add_messages(*found)
 
 

@@ -14,7 +14,7 @@ from ....module_utils._base.algorithms import SIGNING
 from ....module_utils._base.messages import Message
 from ....module_utils._lifecycle.key_access.key_removal import Removal
 from ..._ansible.managed_host import ReadGroups
-from ..._state.ledger import standing
+from ..._state.ledger import destroyed_archives, standing
 from ..._state.vault.contract import Vault
 from .planned_keys import PlannedKey
 from .predecessor_plans import is_expendable
@@ -27,6 +27,7 @@ def keep_unrecoverable(
     inventory: Sequence[str],
     planned: Iterable[PlannedKey],
     stolen: Collection[str],
+    unarchived: Collection[str] = (),
 ) -> None:
     """Cancel the planned removal of old keys that could not be recovered afterwards, and report each.
 
@@ -34,14 +35,18 @@ def keep_unrecoverable(
 
     Args:
         stolen: The IDs of the keys that this run bans, which check mode does not note.
+        unarchived: The declared keys that no run archives. Waiting does not help their predecessors.
     """
     due = {}
+    never_archived = set()
     removals = []
     for key in planned:
         for old, old_plan in zip(key.row["old"], key.old):
             if not old_plan["retire"] or old_plan["signs"]:  # a key that has only signed needs no archive
                 continue
             due[old["key"]] = old_plan
+            if key.key in unarchived:
+                never_archived.add(old["key_id"])
             removals.append(
                 Removal(
                     key=old["key"],
@@ -61,6 +66,12 @@ def keep_unrecoverable(
 
     banned = {*stolen, *standing.find_banned(vault, [removal.key_id for removal in removals])}
     refusals = removal_check.find_refusals(vault, recovery_groups, read_inventory_groups, removals, banned, inventory)
+    if vault is not None:
+        never_archived |= destroyed_archives.find_marked(vault, [due[location]["key_id"] for location in refusals])
     for location, refusal in refusals.items():
         due[location]["retire"] = False
-        messages.report(Message("unrecoverable-old-key-kept", refusal.cause, refusal.remedy, place=location))
+        if due[location]["key_id"] in never_archived and not stolen:  # an incident reports the keys that it leaves
+            remedy = refusal.remedy + ". To keep it, set old_keys: keep"
+            messages.report(Message("unarchived-old-key-kept", refusal.cause, remedy, place=location))
+        else:
+            messages.report(Message("unrecoverable-old-key-kept", refusal.cause, refusal.remedy, place=location))

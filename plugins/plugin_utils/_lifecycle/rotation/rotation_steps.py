@@ -302,6 +302,7 @@ def retire(state: RotationState) -> None:
         state.host.inventory,
         planned,
         state.criteria.compromised,
+        unarchived=[key.key for key in planned if not key.inspected.options.is_archived],
     )
     done = {old["key"] for old in state.progress.removed}
     removals = {}

@@ -12,7 +12,7 @@ from ....module_utils._base import messages
 from ....module_utils._base.locations import spellings
 from ....module_utils._base.locations.location import KeyLocation
 from ..._ansible.managed_host import Placement
-from ..._custody.archive import displaced_keys, lost_keys
+from ..._custody.archive import displaced_keys, lost_keys, overwritten_keys
 from ..._state.ledger import holdings
 from ..operations import former_names, hsm_sharers
 from .actions import NextStep
@@ -39,12 +39,20 @@ def check(state: RotationState) -> None:
             continue
         if displacement and displacement.lost_id != state.planned[location].row["next_key_id"]:
             messages.report(displacement.explain_loss(host))
+            _report_overwritten(state, key, displacement.lost_id)
         if displacement and key.is_accepted:
             continue  # the sharers of a restored HSM are still recorded with the lost key
 
         conflict = hsm_sharers.find_conflict(host, state.planned[location].inspected.item, key.key_id)
         if conflict:
             state.progress.fail(location, conflict.explain(key.key_id))
+
+
+def _report_overwritten(state: RotationState, key: displaced_keys.FoundKey, lost_id: str) -> None:
+    """Report the archived key that a former key has overwritten. A run with upkeep does so when it archives."""
+    location = key.location.text
+    if not (state.scope.keeps_up or key.is_accepted or state.planned[location].inspected.options.replaces_lost):
+        overwritten_keys.report(state.host, {location: key.key_id}, {lost_id: location}, matches=())
 
 
 def _describe(state: RotationState, key: PlannedKey) -> displaced_keys.FoundKey:

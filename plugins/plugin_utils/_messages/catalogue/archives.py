@@ -66,7 +66,8 @@ ENTRIES = (
         "former-key-is-back",
         Kind.ADVICE,
         "You have put back a key that a rotation had replaced, and it works. If it has overwritten an archived key, "
-        "the run fails for that",
+        "the run also fails with `archived-key-overwritten`, unless you have given that key up or are replacing this "
+        "one",
     ),
     Entry(
         "former-hosts-key-missing",

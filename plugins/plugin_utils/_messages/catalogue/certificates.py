@@ -119,9 +119,9 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "foreign-certificate-differs",
         Kind.ADVICE,
-        "Another tool's valid certificate stays in service until its renewal, because clients may rely on its further "
-        "names or on its subject. If it lacks an alternative name or a purpose of its item, `apply` replaces it or "
-        "fails",
+        "Another tool's valid certificate differs from its item only as a CA's own reply may: in further names, or in"
+        " parts of the subject that identify no host or person. If it lacks a name or a purpose that the item asks "
+        "for, `apply` replaces it or fails",
         "Correct the item, or replace the key with the printed command",
     ),
     Entry(
@@ -138,10 +138,10 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "uncompared-certificate",
-        Kind.ADVICE,
-        "A valid certificate stays until it is due. The library cryptography cannot parse it, so it cannot be "
-        "compared with its item",
-        "Replace the key with the printed command",
+        Kind.PROBLEM,
+        "Another tool's certificate may lack the names of its item: the library cryptography cannot parse it or its "
+        "chain",
+        "Replace the key with the printed command, or set `issuer: false` to leave it to the other tool",
     ),
     Entry(
         "certificate-from-other-issuer",
@@ -170,10 +170,10 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "kept-placeholder",
-        Kind.ADVICE,
-        "An item without a `purpose` takes over any valid certificate, even a self-signed one, because clients may "
-        "have pinned it. The item's issuer replaces it when it is due",
-        "To replace it now, give the key a `purpose`, and run `apply`",
+        Kind.PROBLEM,
+        "A self-signed certificate stays in service although its item's issuer is a CA. Without a `purpose`, no run "
+        "replaces it unasked, because clients may have pinned it",
+        "Give the key a `purpose`, or renew the certificate with the printed command. To keep it, set `issuer: false`",
     ),
     Entry(
         "rejected-certificate-retried",
@@ -211,8 +211,13 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "no-chain-to-copy",
         Kind.ADVICE,
-        "The certificate came without a chain, as a self-signed one does, so there is nothing to write to the file "
-        "`chain`",
+        "A self-signed certificate is complete without a chain, so there is nothing to write to the file `chain`",
+    ),
+    Entry(
+        "chain-not-written",
+        Kind.PROBLEM,
+        "The file `chain` is missing or outdated, because the certificate's file has no chain",
+        "Append the CA certificates to the certificate's file. If a root has issued it, remove `chain` from the item",
     ),
     Entry(
         "certificate-not-put-on-token",

@@ -90,7 +90,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "shared-token-key-kept",
         Kind.ADVICE,
-        "A host has given up a shared key. The key stays on its token for the others, and the last one destroys it",
+        "A host no longer uses a key, as was asked. Other hosts still need that key on a token, so the last of them "
+        "destroys it. No run can check whether this host's token is a separate one",
         "If the host has a separate token, delete that copy with the token's own tools",
     ),
     Entry(

@@ -70,8 +70,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "certificate-not-installed",
         Kind.ADVICE,
-        "A key without an issuer waits for the operator to install its certificate. If it has had one, that is also"
-        " the problem `certificate-lost`",
+        "An item has no issuer, so it asks the run for no certificate: the operator installs the first one, and "
+        "`status` lists that step. A key that the vault knows to have had one fails the run with `certificate-lost`",
         "Install a certificate of the key, or set `request` and `issuer` in its item",
     ),
     Entry(
@@ -101,8 +101,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "renewed-instead-of-replaced",
         Kind.ADVICE,
-        "A certificate is renewed with its present key, which other hosts use too. The run fails if the key itself "
-        "is overdue",
+        "A due certificate is renewed with its present key, which other hosts use too. The run fails if the key "
+        "itself is overdue, or if its replacement was asked for",
     ),
     Entry(
         "key-selected-by-id",
@@ -114,8 +114,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "key-with-fixed-label",
         Kind.ADVICE,
-        "A certificate is renewed with its present key, whose token can have no successor. The run fails if the key"
-        " itself is due",
+        "Only a certificate was due, and it is renewed with its present key, whose token can have no successor. The "
+        "run fails if the key itself is due, or if its replacement was asked for",
     ),
     Entry(
         "sharers-not-compared",
@@ -142,9 +142,10 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "switch-awaits-hosts",
         Kind.ADVICE,
-        "The switch of a key on a shared HSM waits for other hosts. The key in use is not overdue, or the run would"
-        " fail",
-        "Run `rotate` for all hosts of the key together",
+        "A rotation on a shared HSM has begun, and the first run in which all its hosts are ready finishes it. The "
+        "others are outside this limit or batch, wait for their CA, or fail by themselves. The key in use stays valid"
+        " and certified; the run fails once it is overdue",
+        "Run `apply` for all hosts of the key together",
     ),
     Entry(
         "second-switch-postponed",
@@ -210,8 +211,15 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "unrecoverable-old-key-kept",
         Kind.ADVICE,
-        "An old key stays past its retention period, because its removal would lose it. Each later run tries again, "
-        "and removes it once the agents can recover it",
+        "The removal of an old key waits for its archive, which `apply` creates or updates by itself, or for its "
+        "agents. `status` fails while they cannot recover an archived key, or after 30 days without their first "
+        "proof. `compromise` fails for a stolen key that stays",
+    ),
+    Entry(
+        "unarchived-old-key-kept",
+        Kind.PROBLEM,
+        "An old key is due for removal, but stays, because it has no usable archive and no run will create one",
+        "Archive it, or set `old_keys: expendable` to lose it, or `old_keys: keep` to keep it",
     ),
     Entry(
         "disputed-retention-period",

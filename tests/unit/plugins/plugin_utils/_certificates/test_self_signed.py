@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from cryptography import x509
 from guarded.bench import Bench
-from plays import story
+from plays import problem_ends, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 
@@ -215,22 +215,24 @@ def test_the_vault_shows_that_a_root_is_lost_with_its_certificate(bench):
 
 @pytest.mark.system
 @pytest.mark.parametrize("action", ["provision", "rotate"])
-def test_a_placeholder_is_reported_and_only_replaced_with_a_purpose(bench, action):
+def test_a_placeholder_is_a_problem_and_only_replaced_with_a_purpose(bench, action):
     bench.create_vault()
     item = declare(bench)
     placeholder = create_with_openssl(item, "/CN=www.example.com")
+    key = Path(item["key"]).read_bytes()
+    options = {"keys": [item], "issuer": bench.issuer, "key_owner": "owner"}
 
     def run(declared):
-        return bench.succeed(action, keys=[declared], issuer=bench.issuer, key_owner="owner")
+        return bench.succeed(action, **{**options, "keys": [declared]})
 
-    key = Path(item["key"]).read_bytes()
-    warnings = " ".join(run(item)["warnings"])
-    assert "is self-signed, and stays in service" in warnings
-    assert "To replace the key too, even with reuse_key, run the playbook rotate" in warnings
-    run(declare_short(bench, "tls_server", issuer="self_signed"))
-    assert read(item) == placeholder
+    def add_purpose(_problem):
+        run(declare_short(bench, "tls_server", issuer="self_signed"))
+        assert read(item) == placeholder
+        options["keys"] = [declare_short(bench, "tls_server")]
 
-    assert run(declare_short(bench, "tls_server"))["changed"]
+    problem_ends.check(
+        "kept-placeholder", lambda added: bench.judge(action, options, added), "give the key a purpose", add_purpose
+    )
     verify(item, bench.issuer["authority"])
     if action == "provision":
         assert Path(item["key"]).read_bytes() == key

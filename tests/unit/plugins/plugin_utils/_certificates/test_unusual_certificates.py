@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from issuers import authorities
 from issuers.authorities import CaFiles, authority, signed_by_openssl, verify_with_openssl
 from issuers.scripted_acme import run_module
-from plays import story
+from plays import problem_ends, story
 from rotation.renewing import Roles
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import IssuerRefused, KeyopsError
@@ -272,11 +272,14 @@ def test_a_certificate_from_java_8_is_replaced_only_on_request(web: Web, part: s
     if part == "chain":
         text = web.certificate.read_text() + encode_like_java_8(web.ca.certificate.read_text(), web.ca)
     web.certificate.write_text(text)
-    assert "keyops_rotate_key_ids=" in web.provision()
-    web.rotate()
-    assert web.certificate.read_text() == text
-    web.rotate(force=True)
-    assert "cannot parse" not in web.provision()
+
+    def replace_key(_problem: problem_ends.Problem) -> None:
+        web.rotate()
+        assert web.certificate.read_text() == text
+        web.rotate(force=True)
+
+    run = problem_ends.call(web.provision)
+    problem_ends.check("uncompared-certificate", run, "keyops_rotate_key_ids=", replace_key)
 
 
 def test_a_certificate_from_java_8_does_not_stop_other_revocations(web: Web, tmp_path: Path) -> None:

@@ -293,7 +293,7 @@ def test_due_key_gets_no_successor_and_the_remedy_works(first, options):
 
 @pytest.mark.system
 @pytest.mark.parametrize("is_key_due", [False, True])
-def test_due_certificate_is_renewed_for_the_same_key(first, monkeypatch, is_key_due):
+def test_due_certificate_is_renewed_for_the_same_key(first, monkeypatch, reported, is_key_due):
     # The token's helper process reads the real clock, so the first certificates are issued in the past.
     first.ca = authorities.authority(first.directory / "older-ca", days=90)
     authorities.backdate(first.ca, days=30)
@@ -304,7 +304,8 @@ def test_due_certificate_is_renewed_for_the_same_key(first, monkeypatch, is_key_
     roles = renewing.Roles(first.host)
     result = roles.rotate(first.keys, issuer=issuer, key_ids=[key_id] if is_key_due else [])
     assert not result.get("failed"), result["msg"]
-    assert any(SHARED in warning and "renewed instead" in warning for warning in roles.warnings)
+    ids = {message.id for message in reported if SHARED in message.cause and "renewed instead" in message.cause}
+    assert ids == {"requested-renewal-not-done" if is_key_due else "renewed-instead-of-replaced"}
     assert (first.key_dir / "www.pem").read_text() != certificate
     assert first.has(key_id)
 
