@@ -843,7 +843,7 @@ def test_a_bought_certificate_is_found_and_rolled_back_in_every_layout(site, nam
 
 
 @pytest.mark.full
-def test_a_bought_certificate_that_is_older_than_the_installed_one_is_not_installed(site, advance):
+def test_a_bought_certificate_that_is_older_than_the_installed_one_is_not_installed(site, advance, reported):
     item = site.item("www", reuse_key=True)
     site.provision(item)
     advance(17)
@@ -852,7 +852,9 @@ def test_a_bought_certificate_that_is_older_than_the_installed_one_is_not_instal
     path, bought = buy_certificate(site, item)
     assert bought.not_valid_before_utc < installed.not_valid_before_utc
     result = site.rotate(item)
-    assert not result.get("failed") and any("older than the installed" in text for text in result["warnings"])
+    assert not result.get("failed")
+    ids = {message.id for message in reported if "older than the installed" in message.cause}
+    assert ids == {"unusable-supplied-certificate"}
 
     advance(34)
     result = site.rotate(item)
