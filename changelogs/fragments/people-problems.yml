@@ -14,3 +14,6 @@ breaking_changes:
   - >-
     people - an order with another ``keyops_reason`` starts anew once a file of the unfinished order has been taken, so a second lost device is banned too.
     To continue an order, repeat it with its own reason.
+  - >-
+    people - so that no order or departure is dropped unnoticed, a run fails if it repeats a finished order whose files were taken, if it has an order
+    and its limit excludes the station, or if no item of the list has the attribute for ``enabled``. Follow the printed remedy.

@@ -12,6 +12,7 @@
       ansible.builtin.import_tasks: tasks/run.yml
       vars:
         step: rebuilt
+        status: 2
         duties: [archiver]
         arguments: "{{ orders }}"
         rows: ["{{ anna_married }}", "{{ ben }}", "{{ cara }}", "{{ dev }}", "{{ eva }}"]
@@ -29,7 +30,9 @@
             - eva/ordered/encryption
             - eva/ordered/signing
 
-    - name: Check the totals
+    - name: Check the totals, and that the run has failed because the orders' files were taken
       ansible.builtin.assert:
-        that: "'People: 5 listed, 5 with current keys' in run.stdout"
+        that:
+          - "'People: 5 listed, 5 with current keys' in run.stdout"
+          - "'has already finished' in run.stdout + run.stderr"
         fail_msg: "{{ run.stdout_lines }}"

@@ -64,7 +64,7 @@ options:
   protected_keys:
     description:
       - The PKCS#11 URIs of keys that O(tokens[].reinitialize) must not destroy. Paths are ignored.
-      - If it is set, even to an empty list, a token is kept with a warning if it holds one of these keys, their
+      - If it is set, even to an empty list, a token is kept, and the run fails, if it holds one of these keys, their
         successors or predecessors, or a key that O(vault) knows to be in use on any host. A vault that is known to be
         rolled back or migrated is then refused. The role C(provision) sets it.
       - With it, no token is initialised if O(vault) knows keys of this host on a missing token with the same label.

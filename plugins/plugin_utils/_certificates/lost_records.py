@@ -3,8 +3,8 @@
 
 """Notice that a CA's records are missing, or that it has had to start them anew.
 
-The vault gets the dates of a CA's first CRL. So if it has any, new records are not those of a first use. The report of
-a compromise fails for that.
+The vault gets the dates of a CA's first CRL. So if it has any, new records are not those of a first use. The run that
+starts them fails for that.
 """
 
 from __future__ import annotations
@@ -28,8 +28,12 @@ from .._state.vault.contract import Vault
 _TOPIC = "lost CA records"
 
 
-def check(vault: Vault | None, reported: object, check_mode: bool) -> None:
-    """Compare a CA's result ``started_records`` with the vault, before its dates are recorded."""
+def check(vault: Vault | None, reported: object, check_mode: bool, is_crl_ordered: bool) -> None:
+    """Compare a CA's result ``started_records`` with the vault, before its dates are recorded.
+
+    Args:
+        is_crl_ordered: Whether the operator has asked only for a CRL, which is how to go on without the records.
+    """
     if vault is None or not isinstance(reported, list):
         return
     for item in reported:
@@ -37,16 +41,29 @@ def check(vault: Vault | None, reported: object, check_mode: bool) -> None:
             canonical.check_fields(item, {"path": str, "dates": dict}, "started_records")
         started = cast(StartedRecords, item)
         try:
-            has_had_crl = known_cas.has_had_crl(vault, str(started["dates"].get("id")))
+            crl_times = known_cas.list_crl_times(vault, str(started["dates"].get("id")))
         except VaultError as error:
             path = escape_controls(started["path"])
             cause = f"It is unknown whether a CA has lost its records, which are new in {path}: {error}"
             messages.report(Message("uncompared-ca-records", cause, place=path))
             continue
-        if has_had_crl:
+        if crl_times:
             run_notes.add(_TOPIC, escape_controls(started["path"]))
+        # On a first use, a parallel task may already have reported the CRL of the new records.
+        new_crl_time = started["dates"].get("this_update")
+        is_withheld = not (new_crl_time or check_mode)  # the CA reports that problem itself
+        if crl_times - {new_crl_time} and not (is_withheld or is_crl_ordered):
+            messages.report(_explain_restart(escape_controls(started["path"])))
         if not check_mode:
             observed_cas.record(vault, started["dates"])
+
+
+def _explain_restart(path: str) -> Message:
+    cause = f"The vault shows that a CA had records, but they were missing from {path}, so its CRL may lack revocations"
+    remedy = (
+        "Copy them back from a backup; in AWX or CI, set the CA's option records to a persistent directory. "
+    ) + offer("Then, or if no copy is left, run this again.", "repeat")
+    return Message("restarted-ca-records", cause, remedy, place=path)
 
 
 def report_if_lost(vault: Vault | None, ca_id: str, certificate: str, path: str) -> bool:

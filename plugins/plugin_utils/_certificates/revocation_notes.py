@@ -66,9 +66,9 @@ def _read_former_key_ids(outcome: object) -> list[str]:
     return re.findall("[0-9a-f]{64}", relay)
 
 
-def record_reply(vault: Vault | None, result: dict[str, Any], check_mode: bool) -> None:
+def record_reply(vault: Vault | None, result: dict[str, Any], check_mode: bool, is_crl_ordered: bool = False) -> None:
     """Move what a CA's result has about its records and dates to the vault."""
-    lost_records.check(vault, result.pop("started_records", None), check_mode)
+    lost_records.check(vault, result.pop("started_records", None), check_mode, is_crl_ordered)
     late = result.pop("late_revocations", None)
     all_dates = [result.pop("ca_dates", None)]
     former_dates = result.pop("former_dates", None)

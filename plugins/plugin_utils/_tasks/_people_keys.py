@@ -315,6 +315,8 @@ def _require_safe_delivery(task: _Task, settings: Settings) -> None:
 
 
 def _report_repeated_orders(people_run: PeopleRun) -> None:
+    named = [plan.before for person_id, plan in people_run.plan.people.items() if person_id in people_run.wanted.orders]
+    is_any_unfinished = any(delivery.is_in_progress for person in named for delivery in person.deliveries)
     for person_id, kind in people_run.wanted.orders.items():
         planned = people_run.plan.people.get(person_id)
         if planned is None:
@@ -322,7 +324,9 @@ def _report_repeated_orders(people_run: PeopleRun) -> None:
         observed = people_run.observed
         has_left = bool(planned.after.left) or (person_id in observed.people.departed and not planned.is_served)
         person = delivery_plans.observe(planned.before, observed)
-        message = orders.explain_repetition(person, kind, people_run.wanted.reason, observed.now, has_left)
+        message = orders.explain_repetition(
+            person, kind, people_run.wanted.reason, observed.now, has_left, is_any_unfinished
+        )
         if message:
             messages.report(message)
             people_run.progress["instructions"].append(message.format())

@@ -21,7 +21,7 @@ from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.locations import spellings
 from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._base.messages import Message
-from ...module_utils._base.remedies import Remedy
+from ...module_utils._base.remedies import offer
 from ...module_utils._protocol import hsm_token as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
@@ -120,8 +120,7 @@ def _require_current_vault(task: _Task, contents: protocol.Contents) -> None:
 
 def _explain_keeping(contents: protocol.Contents, reason: str) -> Message:
     cause = escape_controls(f"{contents['uri']} is not erased, because {reason}")
-    remedy = Remedy(
-        "Remove reinitialize and destroy_objects from its item. To erase it despite its keys, run the module hsm_token "
-        "in a task of your own, without protected_keys"
+    remedy = offer("Remove reinitialize and destroy_objects from its item", "correct") + (
+        ". To erase it despite its keys, run the module hsm_token in a task of your own, without protected_keys"
     )
     return Message("token-not-erased", cause, remedy, place=escape_controls(contents["uri"]))

@@ -91,7 +91,7 @@ def run(task: _Task, lists_revoked: bool = False, publishes_crl: bool = False) -
     if publishes_crl and missing_records:
         ca_id = absent_cas.parse_copy(task.host, task.params, reported_copy).id
         lost_records.report_if_lost(task.vault, ca_id, task.params["certificate"], str(missing_records))
-    revocation_notes.record_reply(task.vault, result, task.check_mode)
+    revocation_notes.record_reply(task.vault, result, task.check_mode, is_crl_ordered=not task.params["certificates"])
     _announce_lineage(task, result.pop("ca_lineage", None), result.pop("ca_subject", None))
 
     problems = [row["problem"] or "" for row in reply.results if row["state"] == "failed"]

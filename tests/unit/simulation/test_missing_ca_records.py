@@ -4,12 +4,16 @@
 
 """A published CRL does not expire unnoticed because its CA has lost its records."""
 
+import datetime
+import shutil
 from pathlib import Path
 
 import pytest
 from issuers.new_fleet import NewFleet, build_issuer
 from plays import problem_ends
 from simulation.player.runs import Run
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 
 
 @pytest.mark.system(except_first=1)
@@ -40,3 +44,27 @@ def test_missing_records_fail_the_run_until_they_are_restored(tmp_path, ca_host,
         problem_ends.check("missing-ca-records", rotate, "Restore that directory", restore)
     else:
         assert rotate({}).succeeded
+
+
+@pytest.mark.system
+def test_a_job_that_starts_the_records_anew_fails_until_they_persist(tmp_path, monkeypatch):
+    fleet = NewFleet(tmp_path, "web1", "ca1")
+    root = fleet.declare("ca1", "root", "ca", "self_signed")
+    issuer = build_issuer(root, "ca1", crl_url=False)
+    fleet.declare("web1", "www", "tls_server", issuer)
+    vault = {"path": str(tmp_path / "vault/vault.db"), "create": True}
+    assert fleet.provision(keyops_vault=vault).succeeded
+    records = Path(root["certificate"]).with_name("ca-records")
+    backup = shutil.copytree(records, tmp_path / "backup")
+
+    def issue_from_new_checkout(variables):
+        later = times.now() + datetime.timedelta(minutes=1)
+        monkeypatch.setattr(times, "now", lambda: later)
+        shutil.rmtree(records)
+        fleet.declare("web1", f"www{len(fleet.hosts['web1']['keyops_keys'])}", "tls_server", issuer)
+        return fleet.play(Run("provision", variables), keyops_vault=vault)
+
+    def keep_records(_problem):
+        issuer["authority"]["records"] = str(backup)
+
+    problem_ends.check("restarted-ca-records", issue_from_new_checkout, "a persistent directory", keep_records)

@@ -315,9 +315,10 @@ def test_a_finished_order_says_so_when_it_is_repeated_and_fails_after_a_week(sta
     )
 
 
-def test_a_second_lost_device_with_the_same_reason_fails_once_the_new_files_are_taken(staff_site):
+@pytest.mark.parametrize("kind", ["lost_device", "new_device"])
+def test_a_second_order_with_the_same_reason_fails_once_the_new_files_are_taken(staff_site, kind):
     person = staff_site.supply()
-    order = staff_site.order(person, "lost_device")
+    order = staff_site.order(person, kind)
     staff_site.run(**order)
     staff_site.approve()
     assert staff_site.run(**order).succeeded

@@ -8,6 +8,7 @@ import os
 import shutil
 import tempfile
 from contextlib import closing
+from pathlib import Path
 from unittest import mock
 
 import pytest
@@ -254,3 +255,21 @@ def test_a_rollback_that_only_receipts_show_is_a_problem_unless_it_is_accepted(j
     jobs.restore()
     jobs.succeed("merge", keyops_accept_rollback="disk failure")
     jobs.succeed(playbook)
+
+
+def test_unreadable_heads_fail_the_run_and_an_unwritable_directory_does_not(jobs):
+    jobs.world.add_host("www")
+    jobs.kept_state = tempfile.mkdtemp(dir=jobs.world.directory)
+    heads = Path(jobs.kept_state, "keyops-controller/heads")
+    heads.parent.mkdir()
+    heads.touch()
+    assert "cannot keep the head" in jobs.succeed("provision").screen
+
+    heads.unlink()
+    heads.symlink_to(heads)  # not even root can read this
+    problem_ends.check(
+        "rollback-not-checked",
+        lambda added: jobs.play("provision", **added),
+        "XDG_STATE_HOME",
+        lambda _: setattr(jobs, "kept_state", None),
+    )

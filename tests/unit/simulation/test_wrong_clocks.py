@@ -10,6 +10,7 @@ from unittest import mock
 
 import pytest
 from cryptography import x509
+from plays import problem_ends
 from simulation.clock import CONTROLLER
 from simulation.player.runs import Run
 
@@ -163,10 +164,28 @@ def test_released_disk_key_stays_until_its_request_has_expired_on_both_clocks(di
         released_disk_keys.add_note(vault, [disk_site.key_id], note)
     monkeypatch.setattr(released_disk_keys, "_has_quorum", lambda *_arguments: True)
 
-    with mock.patch.dict(clock.errors, {machine: datetime.timedelta(days=2)}):
+    with mock.patch.dict(clock.errors, {machine: datetime.timedelta(hours=36)}):
         assert not disk_site.run("rotate").changed
     clock.advance(days=2)
     assert disk_site.run("rotate").changed
+
+
+@pytest.mark.system
+def test_released_disk_key_that_a_slow_clock_keeps_fails_after_a_day(disk_site, monkeypatch):
+    clock = disk_site.world.clock
+    note = released_disk_keys.RequestNote("1" * 64, times.format_time(clock.now() + datetime.timedelta(days=1)))
+    with SqliteVault(str(disk_site.world.vault_path)) as vault:
+        released_disk_keys.add_note(vault, [disk_site.key_id], note)
+    monkeypatch.setattr(released_disk_keys, "_has_quorum", lambda *_arguments: True)
+    clock.advance(days=3)
+    clock.errors[HOST] = datetime.timedelta(days=-3)
+
+    problem_ends.check(
+        "released-disk-key-overdue",
+        lambda added: disk_site.run("rotate", None, audit_accepted=added.get("keyops_audit_accepted", [])),
+        "Correct the clock",
+        lambda _problem: clock.errors.clear(),
+    )
 
 
 @pytest.mark.parametrize(

@@ -129,13 +129,13 @@ class CertificateAuthority:
             )
             return Message("expiring-ca-path", cause, place=place, key_id=self.key_id)
         if now < end:
-            problem = f"expires at {expiry}, and no certificate from it lasts longer (days is {days})"
+            problem = f"expires at {expiry}, and no certificate from it lasts longer"
         else:
             problem = f"expired at {expiry}, so its certificates are invalid"
         cause = f"The CA certificate {subject} {problem}"
         start = get_utc_time(certificate, "not_valid_before")
         if now < lead_times.compute_overdue_time(start, end, lead_times.DEFAULT_AHEAD):
-            return Message("expiring-issuing-ca", cause, place=place, key_id=self.key_id)
+            return Message("expiring-issuing-ca", f"{cause} (days is {days})", place=place, key_id=self.key_id)
         remedy = offer("Renew it in the file that issuer.authority.certificate names", "renew_ca")
         remedy += ", or configure a new CA, and have clients trust it"
         return Message("overdue-issuing-ca", cause, remedy, place, self.key_id)

@@ -17,6 +17,7 @@ another.
 
 from __future__ import annotations
 
+import datetime
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -24,6 +25,7 @@ from functools import partial
 
 from ....module_utils._base import messages
 from ....module_utils._base.errors import OptionError, PostQuantumLayerRefused
+from ....module_utils._base.formats import times
 from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import PROVISION
 from ....module_utils._base.remedies import offer
@@ -48,6 +50,9 @@ from ..._custody.disks.disk_plans import KeyFacts, Rotation
 from ..._custody.disks.host_disks import Disk, HostDisks
 from ..._state.ledger import released_disk_keys, slot_notes, standing
 from ..._state.vault.open import EmptyVault
+
+#: If a request has expired on only one clock for longer than this, that is no drift, and a person must act.
+_LONGEST_CLOCK_DISPUTE = datetime.timedelta(days=1)
 from . import archiving
 
 
@@ -166,7 +171,10 @@ def _find_due_releases(host: ManagedHost, disks: Sequence[Disk], key_ids: Sequen
                 f"the released disk key {key_id[:16]} is kept until its request expires at {release.expires} for the "
                 f"host too, whose clock shows {host_time}"
             )
-            messages.report(Message("released-disk-key-kept", cause, key_id=key_id))
+            if times.now() - times.parse(release.expires) > _LONGEST_CLOCK_DISPUTE:
+                messages.report(Message("released-disk-key-overdue", cause, key_id=key_id))
+            else:
+                messages.report(Message("released-disk-key-kept", cause, key_id=key_id))
     return due
 
 

@@ -140,10 +140,20 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "new-ca-records",
         Kind.ADVICE,
-        "A CA starts its records, as on its first use. It signs no CRL that lacks a revocation which the vault notes",
-        "If this CA has been used before, restore its records before you publish a CRL, which would lack the earlier "
-        "revocations. Keep the directory between runs and back it up; in AWX or CI, set the CA's option records to a "
-        "persistent directory",
+        "A CA starts its records, and no vault shows that it has had any, or you have ordered a new CRL with "
+        "`revoked_certificates`. Otherwise the run fails. No CRL is signed that lacks a revocation which the vault "
+        "notes",
+        "Keep the directory between runs and back it up; in AWX or CI, set the CA's option records to a persistent "
+        "directory. If this CA was used without this vault, restore its records before you publish a CRL",
+        is_about_host=False,
+    ),
+    Entry(
+        "restarted-ca-records",
+        Kind.PROBLEM,
+        "A CA has had to start its records anew, so it no longer knows its earlier certificates, and its CRL may lack "
+        "revocations",
+        "Copy the records back from a backup, and keep them in a persistent directory. If no copy is left, run this "
+        "again",
         is_about_host=False,
     ),
     Entry(

@@ -17,8 +17,9 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "export-for-leaver",
         Kind.ADVICE,
-        "An export is withheld, because the operator has recorded that its owner has left",
-        "Remove the export, or name its recipient as key_owner",
+        "An export's recipient must get no keys any more, because the operator has since recorded that they have "
+        "left. That later order is obeyed, and all other exports are done",
+        "Remove the export. If it is meant for another person, name them as key_owner",
     ),
     Entry(
         "export-against-policy",

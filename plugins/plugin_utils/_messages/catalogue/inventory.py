@@ -119,7 +119,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "no-variables-within-limit",
         Kind.ADVICE,
-        "Your `--limit` selects only hosts without the variables that this playbook needs, so it has no work",
+        "The hosts that your `--limit` selects declare nothing for this playbook, so there is nothing to do on them. "
+        "An order for a person is refused instead",
         is_about_host=False,
     ),
     Entry(

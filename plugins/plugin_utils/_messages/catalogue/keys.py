@@ -119,9 +119,10 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "kept-trust-entry",
         Kind.ADVICE,
-        "A root or CRL of a listed CA's former key stays on purpose, because valid certificates depend on it. A CRL "
-        "that is overdue fails the run",
-        "Have those replaced",
+        "A CA that you still list has a new key. Members keep its former root or CRL so that certificates which are "
+        "still valid keep working, and drop it after their renewal. A banned root never stays, and an overdue CRL "
+        "fails the run",
+        "To end the transition sooner, have those certificates replaced",
     ),
     Entry(
         "unlisted-root-still-trusted",
@@ -202,7 +203,9 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "trust-entry-for-unknown-host",
         Kind.ADVICE,
-        "Members keep a root or CRL on purpose, because hosts outside the inventory may still depend on it",
+        "Members keep a CA's former root or CRL so that valid certificates keep working on hosts that this inventory "
+        "lacks, as in a job slice. No run can check whether those hosts still exist. A root that is banned, or that "
+        "you have unlisted, never stays",
         "If those hosts are gone, run `retire_host` for them",
         is_about_host=False,
     ),

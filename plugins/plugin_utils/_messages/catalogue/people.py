@@ -181,8 +181,9 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "repeated-order",
         Kind.ADVICE,
-        "A command is a retry of an order that is unfinished or less than seven days old. A repeated order for a lost "
-        "device fails instead, once it has finished and the person has taken the new files",
+        "An order is given again with the same reason, which identifies it, so it is continued and not carried out "
+        "twice. Once it has finished for all whom it names, repeating it fails if their files were taken or seven days "
+        "have passed",
         "To start another order, give another `keyops_reason`",
         is_about_host=False,
     ),

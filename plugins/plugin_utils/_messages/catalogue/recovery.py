@@ -247,8 +247,15 @@ ENTRIES = (
     Entry(
         "released-disk-key-kept",
         Kind.ADVICE,
-        "A released disk key is still needed until its request expires by the host's clock too. `apply` then replaces "
-        "it",
+        "The request for a released disk key has just expired by the controller's clock, but not yet by the host's, "
+        "so its requester may still use the key. The next `apply` after that replaces it, or fails after a day",
         "If a clock is wrong, correct it",
+    ),
+    Entry(
+        "released-disk-key-overdue",
+        Kind.PROBLEM,
+        "A released disk key is not replaced, because its request expired over a day ago by the controller's clock, "
+        "and has not by the host's",
+        "Correct the clock that is wrong",
     ),
 )

@@ -30,10 +30,18 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "mapped-column-absent",
         Kind.ADVICE,
-        "No item of the list has an optional attribute that `keyops_people_columns` names, or one with a similar "
-        "spelling. A directory omits an attribute that is empty for everyone, as while nobody has left",
+        "A mapped attribute that may be empty, such as the last day, is empty for everyone, so the directory omits "
+        "it. The run fails instead if it seems misspelt, if it is `enabled`, or if a listed leaver lacks their "
+        "departure",
         "If it should have values, check the attributes that you request",
         is_about_host=False,
+    ),
+    Entry(
+        "mapped-status-absent",
+        Kind.PROBLEM,
+        "No item of the list has the attribute that `keyops_people_columns` names for `enabled`, although every "
+        "account has a status. So a disabled account goes unnoticed",
+        "Request that attribute from the directory, or correct `keyops_people_columns`",
     ),
     Entry(
         "mapped-column-misspelt",

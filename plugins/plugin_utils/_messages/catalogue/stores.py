@@ -175,8 +175,8 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "token-not-erased",
-        Kind.ADVICE,
-        "`reinitialize` erases no token whose keys are in use, so a repeated run keeps those keys",
+        Kind.PROBLEM,
+        "A token's item has `reinitialize`, but the token is not erased, because its keys are in use",
         "Remove `reinitialize` and `destroy_objects` from its item",
     ),
     Entry(

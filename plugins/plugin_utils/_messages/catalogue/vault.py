@@ -65,10 +65,19 @@ ENTRIES: tuple[Entry, ...] = (
         is_about_host=False,
     ),
     Entry(
-        "rollback-not-checked",
+        "log-head-not-remembered",
         Kind.ADVICE,
-        "The controller's state directory is unusable, so it works like a controller without state. The run still "
-        "fails if the vault lacks an expected head",
+        "The controller cannot write its state directory, so it remembers nothing new of the vault's log, like a CI "
+        "job. The run's work is unaffected, and it still fails for a rollback that earlier heads, expected heads or "
+        "receipts reveal",
+        "Correct the directory that the message names",
+        is_about_host=False,
+    ),
+    Entry(
+        "rollback-not-checked",
+        Kind.PROBLEM,
+        "The controller cannot read the heads in its state directory, so a restored vault that lacks bans or holds "
+        "may go unnoticed",
         "Correct the directory that the message names",
         is_about_host=False,
     ),

@@ -22,7 +22,12 @@ from .entries.ca_copies import CaCopy
 
 def has_had_crl(vault: Vault, ca_id: str) -> bool:
     """Return whether the CA with this key identifier has ever reported a CRL."""
-    return any(dates["next_update"] for dates in observed_cas.read_all(vault, [ca_id]).values())
+    return bool(list_crl_times(vault, ca_id))
+
+
+def list_crl_times(vault: Vault, ca_id: str) -> set[str]:
+    """Return the ``thisUpdate`` of the last CRL that the CA with this key identifier has reported, if any."""
+    return {dates["this_update"] for dates in observed_cas.read_all(vault, [ca_id]).values() if dates["next_update"]}
 
 
 def find_due_crls(

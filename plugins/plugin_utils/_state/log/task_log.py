@@ -80,7 +80,7 @@ class TaskLog:
         try:
             known_heads.remember(vault, head, binds_copies)
         except StateError as error:
-            messages.report(Message("rollback-not-checked", error.cause, error.remedy, place=vault.address))
+            messages.report(Message("log-head-not-remembered", error.cause, error.remedy, place=vault.address))
 
     def accept_rollback(self, reason: str) -> bool:
         """Log that the operator accepts a rollback, except in check mode; return whether there is one to accept.

@@ -115,12 +115,15 @@ def _has_taken_keys(person: Person, last: Order) -> bool:
 
 
 def explain_repetition(
-    person: Person, kind: Cause, reason: str, now: datetime.datetime, has_left: bool
+    person: Person, kind: Cause, reason: str, now: datetime.datetime, has_left: bool, is_any_unfinished: bool
 ) -> Message | None:
     """Return a message if an order starts nothing, although the operator may mean a new event.
 
     That is a problem if the earlier order has finished, and is too old for this command to be a retry. It is also one
-    if the person has taken all files since they lost a device, because they may have lost those keys too.
+    if the person has taken all its files, because those keys may since have been lost too.
+
+    Args:
+        is_any_unfinished: Whether a delivery for anyone whom the command names is in progress, and so needs a retry.
     """
     order = find_repeated(person, kind, reason, now)
     if order is None:
@@ -140,8 +143,8 @@ def explain_repetition(
     cause = f"{subject} {state}, so it does not revoke the keys that were delivered since then"
     remedy = "To start another order, give another keyops_reason"
     is_waiting = any(delivery.stage is Stage.READY for delivery in person.deliveries)
-    may_be_lost_again = kind is Cause.LOST_DEVICE and not is_waiting and _has_taken_keys(person, order)
-    if is_open or (is_recent and not may_be_lost_again):
+    has_taken_all = not is_waiting and _has_taken_keys(person, order)
+    if is_open or (is_recent and (is_any_unfinished or not has_taken_all)):
         return Message("repeated-order", cause, Remedy(remedy), person.id)
     return Message("order-not-started", cause, offer(f"{remedy}. Otherwise omit the order", "correct"), person.id)
 

@@ -189,7 +189,7 @@ def list_unmapped(headers: Sequence[str], mapping: Columns) -> list[Unmapped]:
 
 
 def explain_absent(column: str, headers: Sequence[str], mapping: Columns) -> Message:
-    """Return the message about a mapped column that no dictionary has: a problem if it seems to be misspelt."""
+    """Return the message about a mapped column that no dictionary has. It is advice only if the column may be empty."""
     used = {header for group in match(headers, mapping).found.values() for header in group}
     cause = f"no item has {' and '.join(mapping[column])}, which {VARIABLE} names for {column}"
     for wanted in mapping[column]:
@@ -198,6 +198,9 @@ def explain_absent(column: str, headers: Sequence[str], mapping: Columns) -> Mes
             remedy = offer(f"Correct the spelling in {VARIABLE}", "correct")
             cause += f", but the list has {names.escape_controls(similar[0])}"
             return Message("mapped-column-misspelt", cause, remedy)
+    if column == "enabled" and headers:
+        remedy = offer(f"Request that attribute from the directory, or correct {VARIABLE}", "correct")
+        return Message("mapped-status-absent", cause, remedy)
     return Message("mapped-column-absent", cause)
 
 

@@ -79,8 +79,11 @@ class InventoryAction(LifecycleAction):
             inventory_mistakes.require_variables(run.variables, self._read_hosts(names), is_partial)
         required_hosts.require(runs_on, run)
         if station_lists.VARIABLE in variables:
-            targets = iterate_host_variables(required_hosts.list_targets(runs_on, run), self._variables)
-            station_lists.require_any(self._templar, (written for _name, written, _own in targets), is_partial)
+            target_names = required_hosts.list_targets(runs_on, run)
+            targets = (written for _name, written, _own in iterate_host_variables(target_names, self._variables))
+            # Without a target, only the command line can have an order.
+            sources = targets if target_names else [read_extra_variables(self._variables)]
+            station_lists.require_any(self._templar, sources, is_partial)
         if "keyops_exports" in variables:
             for host in self._read_hosts(run.included):
                 inventory_mistakes.check_card_algorithms(host)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Notice that the playbook people would skip every station, because Ansible takes their lists for undefined."""
+"""Notice that the playbook people would skip every station, because its list is undefined or it is not selected."""
 
 from __future__ import annotations
 
@@ -29,18 +29,27 @@ def require_any(templar: Any, hosts: Iterable[Mapping[str, Any]], is_partial: bo
     so nothing is wrong if ``--limit`` has excluded the others (``is_partial``).
     """
     skipped = None
+    without_list = None
     for variables in hosts:
         if VARIABLE not in variables:
+            without_list = variables
             continue
         if not VariableScope(templar, variables).uses_undefined(VARIABLE):
             return
         skipped = variables
     if skipped is None:
+        if without_list is not None and _has_order(templar, without_list):
+            remedy = offer("Include the person's station in --limit and keyops_hosts.", "correct")
+            raise InventoryMistake(f"The order was not carried out, because no selected host has {VARIABLE}", remedy)
         return
-    if any(evaluate(templar, skipped, order) for order in _ORDERS):
+    if _has_order(templar, skipped):
         raise InventoryMistake(_CAUSE, _REMEDY)
     if is_partial:
         cause = f"This playbook has no work within the limit, because {VARIABLE} uses an undefined value there"
         messages.report(Message("no-variables-within-limit", cause))
     else:
         messages.report(Message("staff-list-undefined", _CAUSE, _REMEDY, place=VARIABLE))
+
+
+def _has_order(templar: Any, variables: Mapping[str, Any]) -> bool:
+    return any(evaluate(templar, variables, order) for order in _ORDERS)

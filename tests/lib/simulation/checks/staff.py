@@ -10,7 +10,7 @@ import base64
 import datetime
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from cryptography import x509
@@ -182,6 +182,18 @@ def _is_of_former_owner(step: Transition, key_id: str) -> bool:
     return False
 
 
+def _find_equivalent(certificate: x509.Certificate, published: Iterable[x509.Certificate]) -> x509.Certificate:
+    """Return the published certificate with this one's key, subject and expiry, or else this one.
+
+    Two simultaneous runs may each have a key certified. Its file then has both certificates, and either may be used.
+    """
+    wanted = (certificate.public_key(), certificate.subject, certificate.not_valid_after_utc)
+    for other in published:
+        if (other.public_key(), other.subject, other.not_valid_after_utc) == wanted:
+            return other
+    return certificate
+
+
 def check_address_book(step: Transition) -> Iterator[str]:
     """Require that the address book has exactly the usable certificates of each person's last taken file."""
     if not _is_complete(step):
@@ -206,12 +218,14 @@ def check_address_book(step: Transition) -> Iterator[str]:
             )
             # An order may have ended the former key's use without a revocation.
             certificate = former if stays and (former in published or not employee.orders) else latest
+            may_be_missed = was_resent and certificate not in newest  # it may never have arrived
+            certificate = _find_equivalent(certificate, published)
             name = published.pop(certificate, None)
             detail = f"{purpose} of {employee.id}"
             is_ended = _has_left(step, employee) or _has_passed_on(step, employee, certificate)
             if deliveries.is_usable(step.after, certificate, now) and not is_ended:
                 is_optional = not employee.is_listed or purpose not in staff.purposes or employee.is_dismissed
-                is_optional |= was_resent and certificate not in newest  # it may never have arrived
+                is_optional |= may_be_missed
                 is_optional |= _is_reported_as_unvouched(step, certificate)
                 require(name or is_optional, "people: address book", f"it lacks {detail}")
                 require(not name or name.startswith(f"{employee.id}_"), "people: address book", f"{name} is {detail}")

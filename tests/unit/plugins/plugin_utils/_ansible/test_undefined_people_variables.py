@@ -60,6 +60,15 @@ def test_only_an_undefined_value_makes_a_variable_count_as_unset():
     run.report.assert_called_once()
 
 
+def test_an_order_is_not_dropped_because_the_limit_excludes_the_station():
+    ordered = {"keyops_people_lost_device": "4"}
+
+    station_lists.require_any(TEMPLAR, [{}], is_partial=True)
+    station_lists.require_any(TEMPLAR, [ordered, {**ordered, "keyops_people": "staff.csv"}], is_partial=True)
+    with pytest.raises(InventoryMistake, match="no selected host has keyops_people"):
+        station_lists.require_any(TEMPLAR, [ordered], is_partial=True)
+
+
 def test_an_order_is_not_dropped_because_every_list_is_undefined(reported):
     skipped = {"keyops_people": UNDEFINED, "keyops_people_lost_device": ""}
     ordered = {**skipped, "keyops_people_lost_device": "4"}

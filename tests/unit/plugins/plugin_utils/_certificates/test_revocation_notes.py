@@ -91,11 +91,14 @@ def test_a_forgotten_revocation_fails_an_issuance_until_the_records_are_restored
 
 
 def test_new_records_are_a_problem_if_the_vault_cannot_be_asked_for_earlier_ones(ca_host, monkeypatch):
+    unavailable = mock.Mock(side_effect=VaultUnavailable("there is no reply"))
+
     def issue_with_new_records():
-        shutil.rmtree(ca_host.records, ignore_errors=True)
+        if known_cas.list_crl_times is unavailable:  # a later loss would be a problem of its own
+            shutil.rmtree(ca_host.records, ignore_errors=True)
         assert ca_host.issue()
 
-    monkeypatch.setattr(known_cas, "has_had_crl", mock.Mock(side_effect=VaultUnavailable("there is no reply")))
+    monkeypatch.setattr(known_cas, "list_crl_times", unavailable)
     issue = problem_ends.call(issue_with_new_records)
     problem_ends.check("uncompared-ca-records", issue, "once the vault is", lambda _problem: monkeypatch.undo())
 

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import pytest
+from plays import problem_ends
 from rotation import removal_site
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
@@ -40,19 +41,27 @@ def erase(site, item=None, **options):
     return site.host.run("hsm_token", tokens=[item or build_item(site)], **options)
 
 
-def test_token_with_a_declared_key_is_kept(site):
+def test_token_with_a_declared_key_is_kept(site, reported):
     key_id = site.generate(vault=None)
     for check_mode in (True, False):
         result = erase(site, check_mode=check_mode, vault=None)
-        assert not result["changed"] and "holds the declared key" in result["warnings"][0]
+        assert not result["changed"] and "holds the declared key" in reported.pop().cause
+
+    item = build_item(site)
+    problem_ends.check(
+        "token-not-erased",
+        problem_ends.call(lambda: erase(site, item, vault=None)),
+        "Remove reinitialize and destroy_objects",
+        lambda _problem: item.update(reinitialize=False, destroy_objects=None),
+    )
     assert site.has(key_id)
 
 
-def test_token_with_a_key_of_another_host_is_kept(site):
+def test_token_with_a_key_of_another_host_is_kept(site, reported):
     key_id = site.generate()
     site.host.name = "mail2"
     result = erase(site, protected_keys=[])
-    assert not result["changed"] and "is in use on mail1" in result["warnings"][0]
+    assert not result["changed"] and "is in use on mail1" in reported.pop().cause
     assert site.has(key_id)
 
 
@@ -125,5 +134,5 @@ def test_provision_erases_once(site, monkeypatch):
     assert "junk" not in objects and "Private Key" in objects
 
     status, output = site.play("provision", keyops_tokens=tokens)
-    assert status == 0 and "changed=0" in output and "is not erased, because" in output, output
+    assert status != 0 and "changed=0" in output and "is not erased, because" in output, output
     assert site.token.objects() == objects

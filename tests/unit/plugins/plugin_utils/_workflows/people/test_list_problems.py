@@ -78,6 +78,15 @@ def test_a_misspelt_attribute_fails_until_it_is_corrected():
     problem_ends.check("mapped-column-misspelt", run, "spelling", lambda _: columns.update(left="terminationDate"))
 
 
+def test_a_status_that_was_not_requested_fails_until_it_is():
+    person = {"id": "a1", "name": "Anna Berg", "email": "anna@example.com"}
+
+    run = problem_ends.call(lambda: messages.report(*staff_list.read([person], {"enabled": "accountEnabled"}).advice))
+    problem_ends.check(
+        "mapped-status-absent", run, "Request that attribute", lambda _: person.update(accountEnabled=True)
+    )
+
+
 def test_an_attribute_with_another_number_is_no_misspelling():
     people = [{"id": "a1", "name": "Anna Berg", "email": "anna@example.com", "extensionAttribute2": "Sales"}]
     (message,) = staff_list.read(people, {"left": "extensionAttribute1"}).advice

@@ -803,7 +803,9 @@ def test_old_unfinished_order_is_named_when_its_reason_recurs(company, days, is_
     company.run({"007": Cause.LOST_DEVICE})
     later = company.now + datetime.timedelta(days=days)
     person = company.people.by_id["007"]
-    warning = orders.explain_repetition(person, Cause.LOST_DEVICE, "ticket 1", later, has_left=False)
+    warning = orders.explain_repetition(
+        person, Cause.LOST_DEVICE, "ticket 1", later, has_left=False, is_any_unfinished=True
+    )
     assert (warning is not None and "of 2030-01-01" in warning.cause) == is_named
 
 
