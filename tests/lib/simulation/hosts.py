@@ -180,6 +180,20 @@ class Host:
             **self.variables,
         }
 
+    def add_export(self, file_name: str) -> None:
+        """Declare the key that is to be delivered to Alice, and its export. Both replace the former ones."""
+        item = self.add_item("alice")
+        path = self.keys_dir / file_name
+        item.update(key=f"{path}.key", certificate=f"{path}.pem")
+        item["request"]["path"] = f"{path}.csr"
+        export = {
+            "dest": str(self.disk / f"{file_name}.p12"),
+            "profile": "windows",
+            "password": services.PASSPHRASE,
+            "keys": [{"key": item["key"], "certificate": item["certificate"]}],
+        }
+        self.variables["keyops_exports"] = [export]
+
     def add_item(self, name: str) -> dict:
         """Declare one of the known kinds of key, and return its item."""
         path = self.keys_dir / name

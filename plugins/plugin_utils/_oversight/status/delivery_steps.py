@@ -33,7 +33,7 @@ REMEDIES = {
         "a date in the column left"
     ),
     deliveries.DELIVER: (
-        "Add a new key to keyops_keys and keyops_exports, and run provision and deliver. If the owner has left, run "
+        "Add a new key to keyops_keys and keyops_exports, and run apply and deliver. If the owner has left, run "
         "compromise with keyops_departed_owner"
     ),
 }
@@ -73,7 +73,7 @@ def recommend(delivered: Deliveries, inventory: Sequence[str]) -> list[Recommend
     owners = _list_owners(delivered, deliveries.DELIVER)
     if owners:
         text = f"Deliver new keys to {_join(owners)}. {REMEDIES[deliveries.DELIVER]}."
-        rows.append(Recommendation(Remedy(text), None))
+        rows.append(Recommendation(offer(text, "deliver_new_keys"), None))
     return rows
 
 

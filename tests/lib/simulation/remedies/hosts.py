@@ -315,3 +315,16 @@ def run_unmanaged(simulation: Simulation, host: Host, location: str) -> None:
     host.variables[UNMANAGED_LIST] = [{"key": location, "state": "unmanaged"}]
     simulation.run(Run("apply", limit=host.name, skips_roles=True))
     del host.variables[UNMANAGED_LIST]
+
+
+@action
+def deliver_new_keys(simulation: Simulation, _remedy: dict, _failed: Run) -> None:
+    """Give Alice a new key, from the first host that is in service, unless one is still waiting there."""
+    hosts = [host for host in simulation.world.hosts if not host.is_out_of_service]
+    if not hosts:
+        return
+    host = next((host for host in hosts if "alice" in host.items), hosts[0])
+    if "alice" not in host.items or not host.has_key(host.items["alice"]["key"]):
+        host.add_export(f"alice-{len(simulation.ledger.keys)}")
+    run_and_follow(simulation, Run("provision", limit=host.name))
+    run_and_follow(simulation, Run("deliver", limit=host.name))

@@ -114,14 +114,7 @@ def deliver(simulation: Simulation, choices: Choices) -> None:
     host = choices.one("host", simulation.world.hosts)
     manner = Manner.choose(choices)
     if "alice" not in host.items:
-        item = host.add_item("alice")
-        export = {
-            "dest": str(host.disk / "alice.p12"),
-            "profile": "windows",
-            "password": services.PASSPHRASE,
-            "keys": [{"key": item["key"], "certificate": item["certificate"]}],
-        }
-        host.variables["keyops_exports"] = [export]
+        host.add_export("alice")
         simulation.run(Run("provision", limit=host.name))
     simulation.run(Run("deliver", limit=host.name), manner)
 
