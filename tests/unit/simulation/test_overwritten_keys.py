@@ -113,6 +113,26 @@ def test_the_status_fails_for_a_lost_key_that_has_no_certificate(simulation, pla
     succeed(simulation, "status")
 
 
+@pytest.mark.parametrize("has_certificate", [False, True])
+@pytest.mark.parametrize("playbook", ["apply", pytest.param("provision", marks=pytest.mark.full)])
+def test_the_status_fails_for_an_overwritten_key_whose_successor_is_refused(simulation, playbook, has_certificate):
+    item = simulation.world.add_host("backup").items["backup"]
+    item["passphrase"] = OTHER_PASSPHRASE
+    if not has_certificate:
+        del item["certificate"], item["request"]
+    succeed(simulation, playbook)
+    write_key(item)  # nothing shows its usage
+    assert not simulation.run(Run(playbook)).succeeded  # with a certificate, apply also replaces the unknown key
+
+    status = simulation.run(Run("status"))
+    assert "KL064" in status.message and "lifecycle.request" in status.screen
+
+    item["lost"] = "replace"
+    Path(item["key"]).unlink()
+    simulation.run(Run(playbook))  # the refused key may still be there as an old one
+    succeed(simulation, "status")
+
+
 @pytest.mark.full
 def test_giving_up_the_former_key_keeps_the_new_one_expected(simulation):
     item, _former_id = archive_application_key(simulation)

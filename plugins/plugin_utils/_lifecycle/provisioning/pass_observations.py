@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ....module_utils._base.locations.location import KeyLocation
@@ -37,7 +37,7 @@ class PassObservations:
         ahead: The option of that name.
         certificates: By key reference, the installed certificate and its chain as PEM.
         service_rows: By key reference, the state of its services before any certificate was installed.
-        missing: The locations that had no key before the pass. If it has refused to generate one, it has no row.
+        inspected: By location, the ID of the key before the pass, or None. A key that the pass has refused has no row.
     """
 
     items: ItemsByModule = field(repr=False)
@@ -45,7 +45,7 @@ class PassObservations:
     outcome: PassOutcome
     certificates: Mapping[str, str]
     service_rows: Mapping[str, key_services.Row]
-    missing: Collection[str]
+    inspected: Mapping[str, str | None]
 
     def record(self, host: ManagedHost, owned: Sequence[OwnedItem]) -> None:
         """Record the keys, except in check mode. If one replaces a vanished key, name the former certificates."""
@@ -70,7 +70,7 @@ class PassObservations:
     def _record(self, vault: Vault, host: str, playbook_dir: str, owned: Sequence[OwnedItem]) -> ObservedKeys:
         """Record the keys, and the CAs that have just certified one. Return the entries, if they were read."""
         recorded: ObservedKeys = {}
-        lost = differences.find_lost(vault, host, self._list_missing_without_certificate())
+        lost = differences.find_lost(vault, host, self._list_keys_without_certificate())
 
         def change(keys: ObservedKeys) -> None:
             self._apply(keys, lost)
@@ -92,14 +92,18 @@ class PassObservations:
     def _list_certified(self) -> set[str | None]:
         return {row["key"] for row in self.outcome.certificate_rows if row["changed"]}
 
-    def _list_missing_without_certificate(self) -> list[str]:
-        found = {row["key"] for row in self.outcome.generated.rows if row["key_id"]}
+    def _list_keys(self) -> dict[str, str | None]:
+        """Return, by location, the ID of the key that the pass has left there, or None."""
+        return {**self.inspected, **{row["key"]: row["key_id"] for row in self.outcome.generated.rows}}
+
+    def _list_keys_without_certificate(self) -> dict[str, str | None]:
+        key_ids = self._list_keys()
         items = [item for item in self.items["private_key"] if item["state"] == "present" and not item["certificate"]]
-        return [item["key"] for item in items if item["key"] in self.missing and item["key"] not in found]
+        return {item["key"]: key_ids[item["key"]] for item in items if item["key"] in key_ids}
 
     def _apply(self, keys: ObservedKeys, lost: Mapping[str, str]) -> None:
-        key_ids: dict[str, str | None] = dict.fromkeys(self.missing)
-        key_ids.update({row["key"]: row["key_id"] for row in self.outcome.generated.rows})
+        key_ids = self._list_keys()
+        reached = {row["key"] for row in self.outcome.generated.rows}
         served = {item["key"] for item in self.items["key_services"]}
         with_crls = {item["key"] for item in self.items["key_services"] if item["crl_file"]}
         certified = self._list_certified()
@@ -111,7 +115,7 @@ class PassObservations:
             if item["state"] != "present" or KeyLocation.parse(key).is_successor:
                 continue
             if not item["certificate"]:
-                observed_keys.drop_certificate(keys, key, lost.get(key))
+                observed_keys.drop_certificate(keys, key, lost.get(key), key_ids.get(key))
                 continue
 
             observed = keys.setdefault(key, ObservedKey())
@@ -122,6 +126,9 @@ class PassObservations:
             if key not in with_crls:
                 observed.crls = {}
             if key not in key_ids:
+                continue
+            if key_ids[key] and key not in reached:
+                observed.seen_key = key_ids[key] or ""
                 continue
 
             if key in generated:

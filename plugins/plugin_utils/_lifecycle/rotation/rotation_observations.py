@@ -29,7 +29,7 @@ def record(state: RotationState) -> None:
     if state.host.check_mode or state.host.vault is None:
         return
     prefetching.fetch_observations(state.host.vault, state.host.name)
-    lost = differences.find_lost(state.host.vault, state.host.name, _list_missing_without_certificate(state))
+    lost = differences.find_lost(state.host.vault, state.host.name, _list_keys_without_certificate(state))
     observed_keys.update(state.host.vault, state.host.name, partial(_apply, state, lost))
     reported_revocations.record(state.host.vault, _list_revoked(state))
     if not state.criteria.compromised and (state.progress.is_first or state.prepared):
@@ -54,9 +54,10 @@ def _list_revoked(state: RotationState) -> list[str]:
     return [certificate.digest for certificate in certificates if certificate]
 
 
-def _list_missing_without_certificate(state: RotationState) -> list[str]:
-    missing = [key for key, row in state.inspections.rows.items() if row["key_id"] is None]
-    return [key for key in missing if key in state.items.rotated and not state.items.rotated[key]["certificate"]]
+def _list_keys_without_certificate(state: RotationState) -> dict[str, str | None]:
+    """Return, by location, the ID of the key that was found for each item without a certificate, or None."""
+    locations = [key for key, item in state.items.rotated.items() if not item["certificate"]]
+    return {key: state.inspections.rows[key]["key_id"] for key in locations if key in state.inspections.rows}
 
 
 def _apply(state: RotationState, lost: Mapping[str, str], keys: ObservedKeys) -> None:
@@ -81,7 +82,8 @@ def _apply(state: RotationState, lost: Mapping[str, str], keys: ObservedKeys) ->
         if key in keys and key in state.inspections.rows:
             _end_abandoned_rollback(state.inspections.rows[key], keys[key])
         if not item["certificate"]:
-            observed_keys.drop_certificate(keys, key, lost.get(key))
+            found_id = state.inspections.rows[key]["key_id"] if key in lost else None
+            observed_keys.drop_certificate(keys, key, lost.get(key), found_id)
             continue
         if outcome == "delivered":
             keys.pop(key, None)

@@ -455,9 +455,9 @@ def _record(state: RotationState, context: Context, kept: Kept, certificates: Ma
     recorded = [item for item in items if item["key"] in kept.touched or not state.scope.renews]
     if recorded:
         lists = {**kept.items, "private_key": recorded}
-        missing = [key for key, planned in state.planned.items() if planned.row["key_id"] is None]
+        inspected = {key: planned.row["key_id"] for key, planned in state.planned.items()}
         ahead = state.params["ahead"]
-        observations = PassObservations(lists, ahead, outcome, certificates, state.service_rows, missing)
+        observations = PassObservations(lists, ahead, outcome, certificates, state.service_rows, inspected)
         observations.record(host, state.items.owned)
 
     cloned_keys.report(context.clones, items, outcome, certificates)

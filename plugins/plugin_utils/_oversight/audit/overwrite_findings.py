@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 
+from ....module_utils._base.locations import spellings
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._pki.statements.event_statement import Event
 from ..._custody.archive import overwritten_keys
@@ -20,6 +21,7 @@ from ..._custody.recoverability.survey import Survey
 from ..._items.declarations import Declaration
 from ..._state.ledger import holdings, overwrites, replaced_keys, standing
 from ..._state.ledger.differences import Archives
+from ..._state.ledger.entries import observed_keys
 from ..._state.vault.contract import Vault
 from ..host_survey.survey import HostSurvey
 from ..status import key_sightings
@@ -51,11 +53,15 @@ def find_recorded(
     items: InventoryItems,
     inventory: Sequence[str],
 ) -> list[Finding]:
-    """Return the findings that are known without contacting a host, once a run has archived the new key."""
-    candidates = _list_followed_keys(survey, hosts)
+    """Return the findings that are known without contacting a host, once a run has seen the new key."""
+    unarchived = _list_unarchived_keys(vault, survey, hosts)
+    candidates = _list_followed_keys(survey, hosts, unarchived)
     if not candidates:
         return []
     expected = holdings.find_archived_keys(vault, hosts)
+    for host, seen in unarchived.items():
+        noted_at = spellings.match(seen, expected[host])
+        expected[host] = expected[host] | {noted: seen[location] for location, noted in noted_at.items()}
     present_ids = {key_id for keys in expected.values() for key_id in keys.values()}
     absent = [(host, key_id) for host, key_id in candidates if key_id not in present_ids]
 
@@ -73,8 +79,20 @@ def find_recorded(
     return list(_find(vault, survey.archives, events, found, wanted_ids, inventory)) if found else []
 
 
-def _list_followed_keys(survey: Survey, hosts: Collection[str]) -> set[tuple[str, str]]:
-    """Return the host and ID of each key that is still wanted, and whose host has archived other keys too."""
+def _list_unarchived_keys(vault: Vault, survey: Survey, hosts: Collection[str]) -> dict[str, dict[str, str]]:
+    """Return, by host and location, the keys that a run has seen in the place of others, and has not archived."""
+    unarchived: dict[str, dict[str, str]] = {}
+    for host, keys in observed_keys.read_all(vault, hosts).items():
+        for location, key in keys.items():
+            if key.seen_key and key.seen_key not in survey.archives:
+                unarchived.setdefault(host, {})[location] = key.seen_key
+    return unarchived
+
+
+def _list_followed_keys(
+    survey: Survey, hosts: Collection[str], with_unarchived: Collection[str]
+) -> set[tuple[str, str]]:
+    """Return the host and ID of each key that is still wanted, and whose host has had other keys too."""
     by_host: dict[str, set[str]] = {}
     for key_id, revisions in survey.archives.items():
         for record in revisions:
@@ -82,7 +100,7 @@ def _list_followed_keys(survey: Survey, hosts: Collection[str]) -> set[tuple[str
 
     followed: set[tuple[str, str]] = set()
     for host, key_ids in by_host.items():
-        if host in hosts and len(key_ids) > 1:
+        if host in hosts and (len(key_ids) > 1 or host in with_unarchived):
             followed.update((host, key_id) for key_id in key_ids if _is_wanted(survey.keys[key_id]))
     return followed
 

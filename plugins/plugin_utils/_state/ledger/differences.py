@@ -74,11 +74,16 @@ def select_lost(vault: Vault | None, missing: Mapping[str, str]) -> dict[str, st
     return {location: key_id for location, key_id in missing.items() if key_id not in banned}
 
 
-def find_lost(vault: Vault, host: str, absent: Sequence[str]) -> dict[str, str]:
-    """Return, by location, the IDs of the archived keys that were at these empty locations of a host."""
-    if not absent:
+def find_lost(vault: Vault, host: str, found: Mapping[str, str | None]) -> dict[str, str]:
+    """Return, by location, the IDs of the archived keys that these locations of a host lack.
+
+    Args:
+        found: By location, the ID of the key that is there, or None.
+    """
+    if not found:
         return {}
-    return select_lost(vault, _select(location_notes.find_expected(vault, host), absent))
+    expected = _select(location_notes.find_expected(vault, host), found)
+    return select_lost(vault, {location: key_id for location, key_id in expected.items() if key_id != found[location]})
 
 
 def list_last_found(keys: observed_keys.ObservedKeys) -> dict[str, str]:

@@ -78,7 +78,8 @@ class ObservedKey:
         is_reassigned: The key is that of a person who has left, and its item names another owner.
         former_ca: The digest of the certificate, if its CA's host now has another key or chain.
         certified_key: The ID of the key that last had a certificate here. It is stored only without a certificate.
-        seen_key: The ID of the key that was ``seen``. It is stored only with ``certified_key``.
+        seen_key: The ID of the key that was ``seen``. It is stored only with ``certified_key``, or with the certificate
+            of another key.
         crls: By key identifier, the CRLs in the item's ``crl_file``.
         held: The request for its next certificate, if the CA holds it for approval or has denied it.
         vanished_keys: The IDs of the latest certified keys that were gone when a run generated a key in their place.
@@ -243,21 +244,32 @@ def _report_failure(host: str, error: VaultError) -> None:
 
 
 def respell(keys: ObservedKeys, declared: Iterable[str]) -> None:
-    """Move the entries of the declared keys that were recorded under another spelling of their locations."""
+    """Move the entries of the declared keys that were recorded under another spelling of their locations.
+
+    A merge can bring back the entry of a former spelling. That is dropped.
+    """
     outside_files = [location for location in declared if KeyLocation.parse(location).file is None]
     for location, recorded in spellings.match(outside_files, keys).items():
         keys[location] = keys.pop(recorded)
 
+    recorded_now = keys.keys() & outside_files
+    if recorded_now:
+        for other in keys.keys() - recorded_now:
+            if KeyLocation.parse(other).file is None and spellings.find_equivalent(other, recorded_now):
+                del keys[other]
 
-def drop_certificate(keys: ObservedKeys, key: str, lost_id: str | None = None) -> None:
+
+def drop_certificate(keys: ObservedKeys, key: str, lost_id: str | None = None, found_id: str | None = None) -> None:
     """Remove the entry of a key whose item has no certificate, unless it records a rollback of the key alone.
 
     Args:
         lost_id: The ID of the archived key that the run has found missing there. The entry then records that.
+        found_id: The ID of the key that is there instead, if any.
     """
     if lost_id:
-        keys[key] = ObservedKey(certified_key=lost_id)
-        keys[key].set_found(None)
+        seen = keys[key].seen if key in keys else ""
+        keys[key] = ObservedKey(certified_key=lost_id, seen=seen)
+        keys[key].set_found(found_id)
     elif key in keys and keys[key].restored != "":
         del keys[key]
 
@@ -325,7 +337,9 @@ def _dump(observed: ObservedKey) -> dict[str, Any]:
     if not observed.has_former_ca:
         del members["former_ca"]
     if observed.certificate or not observed.certified_key:
-        del members["certified_key"], members["seen_key"]
+        del members["certified_key"]
+        if not observed.certificate or observed.seen_key in ("", observed.certificate.key_id):
+            del members["seen_key"]
     if not observed.crls:
         del members["crls"]
     if observed.held is None:
