@@ -89,4 +89,6 @@ def test_an_issuing_ca_that_no_item_renews(tmp_path, monkeypatch, ca_host):
         fleet.succeed()
 
     fleet.advance(days=2)
+    (problem,) = fleet.build_runner(limit="web1")({}).problems
+    assert "days is" not in problem.text  # callers differ in that, and would each get a problem of their own
     problem_ends.check("overdue-issuing-ca", fleet.build_runner(limit="web1"), "Renew it in the file", renew)
