@@ -140,3 +140,17 @@ def test_the_common_name_counts_if_the_item_has_no_other_name(tmp_path, names, i
     outcome = site.run()
     assert [problem.id for problem in outcome.problems] == [PROBLEM] * is_problem
     assert outcome.succeeded != is_problem, outcome.message
+
+
+@pytest.mark.full
+def test_a_renewal_replaces_the_placeholder_of_an_item_without_a_purpose(tmp_path):
+    site = Site(tmp_path)
+    del site.www["purpose"], site.www["names"]
+    request = {"path": f"{site.www['key']}.csr", "subject": f"CN={WWW}", "extended_key_usage": ["serverAuth"]}
+    site.www.update(usage="authentication", request=request)
+    site.install([WWW], "self_signed")
+    assert [problem.id for problem in site.run().problems] == ["kept-placeholder"]
+
+    renewed = site.run(keyops_renew_before=times.format_time(times.now()), keyops_rotate_only=site.www["key"])
+    assert renewed.succeeded, renewed.message
+    assert verifies(site.www, site.root) and site.run().succeeded
