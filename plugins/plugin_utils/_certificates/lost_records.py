@@ -81,13 +81,8 @@ def report_if_lost(vault: Vault | None, ca_id: str, certificate: str, path: str)
 
 def list_obligations() -> list[Obligation]:
     """Return an obligation for each CA whose records this run has found missing."""
-    obligations = []
-    for path in sorted(run_notes.read(_TOPIC)):
-        repeat = offer("Then, or if no copy is left, run this again.", "repeat")
-        remedy = (
-            f"The vault shows that a CA had records, but they were missing from {path}, so its new CRL may lack "
-            "revocations. Copy them back from a backup; in AWX or CI, set the CA's option records to a persistent "
-            "directory. "
-        ) + repeat
-        obligations.append(Obligation(Kind.RESTORE_CA_RECORDS, location=path, remedy=remedy))
-    return obligations
+    problems = map(_explain_restart, sorted(run_notes.read(_TOPIC)))
+    return [
+        Obligation(Kind.RESTORE_CA_RECORDS, location=problem.place, cause=problem.cause, remedy=problem.remedy)
+        for problem in problems
+    ]

@@ -48,7 +48,6 @@ class Kind(enum.Enum):
     RUN_OWN_PLAY = "run own play"
     FINISH_REPLACEMENT = "finish replacement"
     REMOVE_COPY = "remove copy"
-    RESTORE_CA_RECORDS = "restore CA records"
     DECLARE_CRL_FILE = "declare crl_file"
 
     # These are problems of the catalogue.
@@ -56,6 +55,7 @@ class Kind(enum.Enum):
     SEARCH_TOKEN = "search token"  # noqa: S105 - it is no secret
     REPLACE_CERTIFICATES = "replace certificates"
     CHECK_UNKNOWN_HOST = "check unknown host"
+    RESTORE_CA_RECORDS = "restore CA records"
     CHECK_VAULT = "check vault"
     COVER_OTHER_VAULT = "cover other vault"
 
@@ -104,6 +104,7 @@ _PROBLEMS: Mapping[Kind, Callable[[str, Remedy], Message]] = {
     Kind.SEARCH_TOKEN: lambda cause, remedy: Message("key-left-on-token", cause, remedy),
     Kind.REPLACE_CERTIFICATES: lambda cause, remedy: Message("certificates-from-stolen-ca", cause, remedy),
     Kind.CHECK_UNKNOWN_HOST: lambda cause, remedy: Message("key-holder-not-searched", cause, remedy),
+    Kind.RESTORE_CA_RECORDS: lambda cause, remedy: Message("restarted-ca-records", cause, remedy),
     Kind.CHECK_VAULT: lambda cause, remedy: Message("no-key-of-host-known", cause, remedy),
     Kind.COVER_OTHER_VAULT: lambda cause, remedy: Message("other-vault-not-covered", cause, remedy),
 }

@@ -11,12 +11,11 @@ from dataclasses import replace
 from typing import Any
 
 from ....module_utils._base import messages, remedies
-from ....module_utils._base.errors import NotRevoked, StateError
+from ....module_utils._base.errors import NotRevoked
 from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.keys import pem
 from ....module_utils._protocol._people_keys import OpenRevocations
-from ..._certificates import lost_records
 from ..._state.ledger.entries import departures
 from ..._state.ledger.obligations import Kind, list_left
 from ..._state.ledger.person import KEY_COMPROMISE, Person, Revocation
@@ -106,9 +105,6 @@ def _report(run: PeopleRun, person: Person, status: RevocationStatus) -> None:
         steps = Remedy(steps=tuple(remedies.list_steps(obligation.remedy for obligation in unrevoked)))
         error = NotRevoked(f"not revoked: {lines}. {' '.join(list_left(unrevoked))}", steps)
         run.record_problem(person.id, error.build_row())
-    for obligation in lost_records.list_obligations():
-        error_row = StateError(obligation.describe(), Remedy(steps=obligation.remedy.steps)).build_row()
-        run.record_problem(person.id, error_row)
 
 
 def _drop_finished(run: PeopleRun, person: Person, selected: SelectedKeys, finished: Set[str]) -> Person:
