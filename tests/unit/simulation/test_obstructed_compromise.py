@@ -103,7 +103,9 @@ def test_an_unreadable_key_from_a_backup_is_not_reported_as_replaced(simulation,
 
     item["passphrase"] = services.PASSPHRASE
     outcome = report_theft(world, stolen_id)
-    assert outcome.succeeded, outcome.message
+    # The backup has also overwritten the newer key, which matters only if that decrypts.
+    assert [problem.id for problem in outcome.problems] == ["archived-key-overwritten"] * (name == "old-files")
+    assert outcome.succeeded == (name == "signing"), outcome.message
     assert "Replaced:" in outcome.screen
     assert read_key_id(item) != stolen_id
 

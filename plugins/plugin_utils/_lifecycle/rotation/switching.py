@@ -39,7 +39,7 @@ from ..._ansible.outcomes import Outcome
 from ..._certificates import known_revocations
 from ..._custody.archive import confirmed_archives, lost_keys
 from ..._custody.archive.confirmed_archives import ConfirmedArchives
-from ..._state.ledger import ca_notes, host_claims, records, standing
+from ..._state.ledger import ca_notes, host_claims, location_notes, records, standing
 from ..._state.ledger.entries import ca_chains, key_notes, token_users
 from ..._state.ledger.records import RevisionsByKey
 from ..._state.log import rotation_events
@@ -213,7 +213,7 @@ def _switch(job: Switching, reply: _InspectionReply, rows: list[CheckedRow]) -> 
         host.log.write("rotate", "success", _list_replacements(host, changed, revisions))
         key_notes.add_replacements(host.vault, host.name, _select_irreversible(job, changed, revisions))
         _record_token_keys(job, changed)
-        _record_locations(job, changed)
+        _record_locations(job, changed, revisions)
         _show_recipients(job, changed, revisions)
     return outcome
 
@@ -497,13 +497,17 @@ def _require_archived(rows: Iterable[protocol.InspectionRow], archives: Confirme
         )
 
 
-def _record_locations(job: Switching, rows: Sequence[protocol.Row]) -> None:
+def _record_locations(job: Switching, rows: Sequence[protocol.Row], revisions: RevisionsByKey) -> None:
     """After a key rotation, record centrally the path or URI that each archived key now has.
 
     ``rows`` has the host's result for each rotation, which names the new and the old key.
     """
     host = job.host
     known = lost_keys.find_expected_keys(host, [])
+    intruders = _list_unarchived_intruders(rows, revisions, known.on_host)
+    if intruders:  # without this note, the successor would seem to have replaced the overwritten key
+        lost_keys.record_locations(host.required_vault, host.name, intruders, known)
+        known = lost_keys.find_expected_keys(host, [])
 
     locations = _locate_keys(job)
     key_ids_by_location = {}
@@ -518,6 +522,19 @@ def _record_locations(job: Switching, rows: Sequence[protocol.Row]) -> None:
     archived_ids = set(known.on_host.values())
     moved = {location: key_id for location, key_id in key_ids_by_location.items() if key_id in archived_ids}
     lost_keys.record_locations(host.required_vault, host.name, moved, known)
+
+
+def _list_unarchived_intruders(
+    rows: Sequence[protocol.Row], revisions: RevisionsByKey, expected: Mapping[str, str]
+) -> dict[str, str]:
+    """Return, by location, the replaced keys that had overwritten an archived key, and were never archived or noted."""
+    intruders = {}
+    for row in rows:
+        new_key_id, old_key_id = get_key_ids(row)
+        expected_id = expected.get(location_notes.normalize(row["key"]))
+        if expected_id and expected_id not in (new_key_id, old_key_id) and not revisions.get(old_key_id):
+            intruders[row["key"]] = old_key_id
+    return intruders
 
 
 def _list_replacements(

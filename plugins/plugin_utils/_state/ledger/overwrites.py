@@ -7,8 +7,7 @@
 A run that replaces or removes a key first notes that its location is free, and a rotation notes where the old key has
 moved. So a key was overwritten if another key directly follows it at its location, and it is not noted again later.
 A key that the host has had before or has recovered is not unknown: the operator has put it there. But a key that a
-rotation has replaced returns with any older backup, so it counts as unknown. So does a successor that directly follows
-an archived key: its rotation has replaced an overwriting key, which was never archived and so has no note.
+rotation has replaced returns with any older backup, so it counts as unknown.
 
 The notes are claims, so the result is only reported.
 """
@@ -19,7 +18,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from ....module_utils._base.locations import spellings
-from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._pki.statements.event_statement import Event
 from ..vault.contract import Vault
 from . import location_notes, replaced_keys
@@ -72,13 +70,11 @@ def trace(history: Sequence[tuple[str, str]], found: Mapping[str, str]) -> list[
     key_ids: dict[str, str] = {}
     last_locations: dict[str, str] = {}
     overwrites: dict[str, tuple[str, str, bool]] = {}
-    for index, (location, key_id) in enumerate([*history, *present]):
+    for location, key_id in [*history, *present]:
         former_id = key_ids.get(location, "")
         was_still_there = bool(former_id) and last_locations[former_id] == location
         if was_still_there and key_id not in ("", former_id):
-            came_from = last_locations.get(key_id)
-            is_noted_switch = index < len(history) and bool(came_from and KeyLocation.parse(came_from).is_successor)
-            overwrites[former_id] = (location, key_id, bool(came_from) and not is_noted_switch)
+            overwrites[former_id] = (location, key_id, key_id in last_locations)
         overwrites.pop(key_id, None)
         key_ids[location] = key_id
         last_locations[key_id] = location

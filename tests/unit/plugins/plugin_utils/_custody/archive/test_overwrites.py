@@ -36,7 +36,6 @@ def note(vault, *key_ids):
         pytest.param([(KEY, FIRST), (KEY, SECOND), ("/old", FIRST)], SECOND, [], id="back elsewhere"),
         pytest.param([(KEY, FIRST), (KEY, SECOND)], FIRST, [], id="back at its location"),
         pytest.param([(KEY, FIRST), (f"{KEY}.next", SECOND)], SECOND, [], id="interrupted rotation"),
-        pytest.param([(KEY, FIRST), (f"{KEY}.next", THIRD), (KEY, THIRD)], THIRD, [FIRST], id="unnoted key rotated"),
         pytest.param([("/match", FIRST), ("/match", SECOND)], THIRD, [], id="location without an item"),
     ],
 )
