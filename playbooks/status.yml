@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 
 ---
-# Show whether every archived key can be recovered today (docs/reference/status.md). No host is contacted:
+# Show whether every archived key can be recovered today (docs/reference/status-and-audit.md). No host is contacted:
 #   ansible-playbook -i inventory keyops.lifecycle.status
 #   ansible-playbook -i inventory keyops.lifecycle.status -e keyops_find=alice@example.com
 - name: Require localhost within the limit

@@ -264,7 +264,7 @@ audit:
       returned: success
       contains:
         id:
-          description: Stable ID of the finding type. C(docs/reference/audit.md) lists them.
+          description: Stable ID of the finding type. C(docs/reference/status-and-audit.md) lists them.
           type: str
           returned: success
           sample: KL003
@@ -339,7 +339,7 @@ audit:
       returned: with a vault
       version_added: 1.4.0
     delivered_certificates:
-      description: The delivered certificates, as in the JSON output of C(docs/reference/status.md).
+      description: The delivered certificates, as in the file that M(keyops.lifecycle.archive_status) writes.
       type: list
       elements: dict
       returned: with a vault

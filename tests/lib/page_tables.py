@@ -243,7 +243,7 @@ ROLES = sorted(path.parents[1].name for path in CHECKOUT.glob("roles/*/meta/argu
 #: The generator of each table, by page and table name.
 TABLES: dict[tuple[str, str], Callable[[], str]] = {
     ("docs/reference/usage.md", "refusals"): render_refusals,
-    ("docs/reference/audit.md", "findings"): render_findings,
+    ("docs/reference/status-and-audit.md", "findings"): render_findings,
     ("docs/reference/messages.md", "messages"): render_messages,
     ("docs/threat-model.md", "risks"): render_risks,
     ("docs/reference/errors.md", "errors"): render_errors,

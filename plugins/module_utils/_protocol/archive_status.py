@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Declare the options and return values of archive_status, which runs on the controller (docs/reference/status.md)."""
+"""Declare the options and return values of archive_status, which runs on the controller."""
 
 from __future__ import annotations
 

@@ -78,8 +78,8 @@ def _read_acceptance(item: AcceptedItem, option_name: str, today: datetime.date)
     kind = finding_kinds.BY_NAME.get(kind_name)
     if kind is None:
         raise OptionError(
-            f"{option_name}.id: {kind_name!r} is not a known finding ID; docs/reference/audit.md lists them, and "
-            "docs/reference/messages.md those of problems and refusals"
+            f"{option_name}.id: {kind_name!r} is not a known finding ID; docs/reference/status-and-audit.md lists "
+            "them, and docs/reference/messages.md those of problems and refusals"
         )
 
     reason = acceptance_terms.read_reason(item, option_name)

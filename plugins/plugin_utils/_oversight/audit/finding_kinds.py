@@ -4,7 +4,7 @@
 
 """Define the kinds of audit findings, each with a stable ID, slug, severity, title and remedy.
 
-The table in docs/reference/audit.md is generated from them (tests/lib/page_tables.py).
+The table in docs/reference/status-and-audit.md is generated from them (tests/lib/page_tables.py).
 
 An ID is never reused, and a kind stays here even if no check reports it any more, because acceptances, SARIF consumers
 and past audits refer to it.

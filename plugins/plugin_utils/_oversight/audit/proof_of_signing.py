@@ -4,7 +4,7 @@
 
 """Find evidence that an archived key signs, and determine whether an attacker could have forged that evidence.
 
-A key is frozen only on evidence that a trusted CA or the key itself must have created (docs/reference/audit.md):
+A key is frozen only on evidence that a trusted CA or the key itself must have created:
 
 1. A certificate that allows signing and chains to a configured trust anchor, with every link verified.
 2. A certificate or CSR that allows signing and that the key itself has signed. A root certificate needs an explicit

@@ -64,7 +64,7 @@ _PAGE_SIZE = 200
 
 @dataclass(frozen=True)
 class Activity:
-    """The unfinished work in a vault, as rows of the status (docs/reference/status.md).
+    """The unfinished work in a vault, as rows of the status.
 
     Attributes:
         drill: The last completed drill.

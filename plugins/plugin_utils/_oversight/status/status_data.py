@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Build the status as data (``keyops-status/1``, status.md). Healthy keys do not add to its size."""
+"""Build the status as data (``keyops-status/1``). Healthy keys do not add to its size."""
 
 from __future__ import annotations
 

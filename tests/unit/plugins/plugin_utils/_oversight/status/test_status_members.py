@@ -11,12 +11,14 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
+import yaml
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import VaultRolledBack
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats.record import Record, RecordedGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.messages import Message
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import Status
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import Row, Status
+from ansible_collections.keyops.lifecycle.plugins.modules import archive_status
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.membership.roster import Agent, Roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.recoverability import assessment
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.recoverability.survey import Survey
@@ -287,3 +289,9 @@ def test_letters_about_closed_requests_are_omitted_and_those_about_a_wait_are_op
         {"step": "approve", "subject": "open", "optional": False},
         {"step": "decide", "subject": "waiting", "optional": True},
     ]
+
+
+def test_the_module_documents_every_member() -> None:
+    returned = yaml.safe_load(archive_status.RETURN)
+    assert returned["status"]["contains"].keys() == Status.__annotations__.keys()
+    assert returned["results"]["contains"].keys() == Row.__annotations__.keys()
