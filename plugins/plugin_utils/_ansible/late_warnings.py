@@ -28,10 +28,6 @@ _HOSTS = "hosts with late warnings"
 _UNLESS_NOTED = "late warnings of names"
 _NEVER_NOTED = "no task adds a note under this topic"
 _SUMMARY = "advice for the summary"
-_LOST_NOTES = Message(
-    "run-notes-lost",
-    "the run could not keep its notes on the controller, so warnings of undeclared keys may be missing",
-)
 _has_partial_list = ContextVar("has_partial_list", default=False)
 
 
@@ -116,7 +112,7 @@ def display(warn: Callable[[str], None]) -> None:
     """Display the advice that no call has withdrawn, and note such problems for the run's end."""
     by_host = {host: _list_remaining(host) for host in sorted(run_notes.read(_HOSTS))}
     if run_logins.get_memory().has_lost_note:
-        by_host[""] = [_LOST_NOTES]
+        run_logins.get_memory().report_problem()  # a problem that was held back may be among the lost notes
     for topic, row, host in map(json.loads, sorted(run_notes.read(_UNLESS_NOTED))):
         if not run_notes.read(topic):
             by_host.setdefault(host, []).append(Message.load(row))

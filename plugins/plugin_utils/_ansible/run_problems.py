@@ -27,7 +27,8 @@ _TOPIC = "problems of the run"
 _FAILED = 2
 _MAX_NAMED_HOSTS = 10
 _LOST_NOTES = (
-    "the run has left a problem, but could not keep its text. Free some space in the temporary directory, and run again"
+    "the run could not keep its notes, so its problems are unknown. Free some space in the temporary directory, and "
+    "run again"
 )
 
 _last_reporters: list[Callable[[], None]] = []

@@ -79,6 +79,21 @@ def test_without_receipt_and_known_ca_a_certificate_is_left_out(staff_site, monk
     assert len(read_book(staff_site)) == 2
 
 
+@pytest.mark.system
+def test_a_damaged_revocation_record_is_a_problem_for_the_address_book(staff_site):
+    staff_site.supply()
+    world = staff_site.simulation.world
+    (records,) = world.authority.certificate_path.parent.glob("ca-records/*")
+    damaged = records / "revoked" / "1a.json"
+    damaged.parent.mkdir(exist_ok=True)
+    damaged.write_text("{")
+
+    def run(added):
+        return playbooks.play(world.build_site(), Run("people", added))
+
+    problem_ends.check("address-book-not-compared", run, "backup", lambda _problem: damaged.unlink())
+
+
 @pytest.mark.full
 def test_certificate_without_receipt_is_added_after_the_declared_roots_are_read(staff_site):
     staff_site.supply()

@@ -147,8 +147,8 @@ class _Enrolment:
 
     def _postpone_download(self, number: str, error: KeyopsError) -> IssuedRow:
         self._note_outage(error)
-        cause = f"{self._source}: request {number} is issued, and the next run downloads it: {error.cause}"
-        messages.report(Message("certificate-not-downloaded", cause, error.remedy))
+        cause = f"{self._source}: request {number} is issued, but was not downloaded: {error.cause}"
+        messages.report(Message("certificate-not-downloaded", cause))
         return IssuedRow(issued=None, pending=number)
 
     def _note_outage(self, error: KeyopsError) -> None:

@@ -198,9 +198,9 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "certificate-not-downloaded",
-        Kind.ADVICE,
-        "AD CS has issued a certificate, and the next run downloads it. The run fails if the key cannot wait",
-        "Run again",
+        Kind.PROBLEM,
+        "AD CS has issued a certificate, but its download has failed",
+        "Run this again, which downloads it without a new request",
     ),
     Entry(
         "leftover-ca-reply",

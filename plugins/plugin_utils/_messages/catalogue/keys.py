@@ -172,7 +172,9 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "ca-after-its-members",
         Kind.ADVICE,
-        "A CA's host is in a later batch than some of its members, so the next run gives them any change of that CA",
+        "The batches put a CA's host after some of its members. They get its present roots and CRLs all the same. "
+        "If its key is replaced later in this run, they keep trusting the former one, and get the new one in the next "
+        "run. An incident has no batches",
         "List it first in keyops_hosts",
         is_about_host=False,
     ),

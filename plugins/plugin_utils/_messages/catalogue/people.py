@@ -309,9 +309,9 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "address-book-not-compared",
-        Kind.ADVICE,
-        "The address book follows the revocations in the vault. A CA's own records cannot be read for comparison now, "
-        "and each run tries again",
+        Kind.PROBLEM,
+        "A CA's records cannot be read, so the address book may have a certificate that only they show as revoked",
+        "Restore the CA's records from a backup",
         is_about_host=False,
     ),
     Entry(

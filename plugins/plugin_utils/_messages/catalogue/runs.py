@@ -226,14 +226,6 @@ ENTRIES: tuple[Entry, ...] = (
         is_about_host=False,
     ),
     Entry(
-        "run-notes-lost",
-        Kind.ADVICE,
-        "The temporary directory is full, so this run could not check keys without an item. Declared keys are not "
-        "affected",
-        "Free some space in the temporary directory, and run again",
-        is_about_host=False,
-    ),
-    Entry(
         "regenerate-ignored-by-apply",
         Kind.PROBLEM,
         "`apply` ignores an item's `regenerate`",

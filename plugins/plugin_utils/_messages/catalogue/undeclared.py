@@ -40,8 +40,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "undeclared-keys-not-checked",
         Kind.ADVICE,
-        "A run that had no work for a host's keys without an item could not look at them either. Nothing is known "
-        "to be wrong, and the next run tries again",
+        "This run was asked for no work on some keys of a host, as when another job declares them, and it lacks the "
+        "access to look at them. `status` and the audit check those keys, and fail if they are in danger",
         "Correct the cause, and run this again",
     ),
     Entry(

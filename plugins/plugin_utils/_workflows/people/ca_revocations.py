@@ -32,7 +32,8 @@ def record(host: ManagedHost, settings: Settings, people: People) -> People:
             revoked.update(issuer.read_revoked_keys(host.playbook_dir).items())
         except KeyopsError as error:
             cause = f"the address book was not compared with a CA's revocations: {error.cause}"
-            messages.report(Message("address-book-not-compared", cause, error.remedy))
+            place = str(issuer.settings["certificate"])
+            messages.report(Message("address-book-not-compared", cause, error.remedy, place))
 
     digests = _list_unrevoked(people)
     key_ids = {key_id for _serial, key_id in revoked if key_id in digests}

@@ -75,11 +75,11 @@ def test_each_problem_is_displayed_once():
     assert len(end_run()) == 2
 
 
-def test_lost_notes_are_reported():
+def test_lost_notes_fail_the_run():
     report("/keys/a.key")
     run_logins.get_memory().report_lost_note()
-    [warning] = end_run()
-    assert "may be missing" in warning
+    assert end_run() == []
+    assert run_logins.get_memory().has_problem
 
 
 def test_a_selected_path_may_belong_to_any_call():

@@ -14,6 +14,7 @@ from cryptography import x509
 from issuers import adcs_pages
 from issuers.adcs_server import ISSUES_AT_ONCE, NEEDS_APPROVAL, Reply, start_adcs
 from issuers.authorities import authority, create_csr, signed_by_openssl, verify_with_openssl
+from plays import problem_ends
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     IssuerRefused,
@@ -118,6 +119,14 @@ def test_a_failed_download_keeps_the_number(adcs, csr, page, fault, reported):
     adcs.faults.clear()
     assert issue_one(adcs, csr, reference="1")["issued"]
     assert len(adcs.requests) == 1
+
+
+def test_a_failed_download_is_a_problem_until_a_run_repeats_it(adcs, csr):
+    adcs.faults["certnew.cer"] = HANG_UP
+    rows = []
+    run = problem_ends.call(lambda: rows.append(issue_one(adcs, csr, reference="" if adcs.faults else "1")))
+    problem_ends.check("certificate-not-downloaded", run, "Run this again", lambda _problem: adcs.faults.clear())
+    assert rows[-1]["issued"]
 
 
 def test_a_submission_without_a_reply_is_not_repeated_and_stops_the_others(adcs, csr):
