@@ -4,6 +4,7 @@
 
 """A host with another host's keys causes a failure or a warning, whose command gives it its own."""
 
+import contextlib
 import json
 import re
 from pathlib import Path
@@ -11,9 +12,11 @@ from unittest import mock
 
 import pytest
 from plays import problem_ends
+from simulation.player import playbooks
 from simulation.player.runs import Run
 from simulation.steps.sharing import declare_address
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import VaultUnavailable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.provisioning import cloned_keys
 
 COMMAND = re.compile(r"keyops\.lifecycle\.rotate -e keyops_rotate_key_ids=(\w+) --limit (\w+),")
@@ -176,6 +179,19 @@ def test_a_cloned_signing_key_is_still_renewed_and_can_be_accepted(simulation):
 
     clone.shared_signing_keys.add(item["key"])
     run(simulation, "provision", clone.name)
+
+
+def test_a_vault_that_fails_during_the_comparison_is_a_problem(simulation):
+    add_original(simulation, "www")
+    simulation.world.add_host()
+    outage = VaultUnavailable("it does not answer")
+
+    def provision(added):
+        return playbooks.play(simulation.world.build_site(), Run("provision", added, "host1"))
+
+    with contextlib.ExitStack() as fault:
+        fault.enter_context(mock.patch.object(cloned_keys, "_find_originals", side_effect=outage))
+        problem_ends.check("keys-not-compared", provision, "Run this again", lambda _problem: fault.close())
 
 
 def test_a_cloned_decryption_key_is_a_problem_until_the_clone_has_its_own(simulation):

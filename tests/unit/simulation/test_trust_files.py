@@ -11,10 +11,12 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from cryptography import x509
 from issuers.mutual_tls_fleet import MutualTlsFleet
 from issuers.new_fleet import NewFleet, build_issuer
+from plays import problem_ends
 from plays.story import openssl, run_flow
-from simulation import services
+from simulation import pki, services
 from simulation.player import real_ansible
 from simulation.player.runs import Run, Site
 
@@ -299,6 +301,23 @@ def test_controller_ca_and_warning_of_an_unlisted_root(tmp_path):
     assert "own.key: the root of" in outcome.screen and "www.key: the root of" not in outcome.screen
     assert (tmp_path / "roots.pem").read_text() == Path(root["certificate"]).read_text()
     assert (tmp_path / "crls.pem").read_text().count("BEGIN") == 1
+
+
+def test_a_new_ca_key_after_the_batch_of_its_members_is_a_problem(fleet):
+    fleet.run("provision")
+    variables = {**fleet.variables, "keyops_serial": 1, "keyops_hosts": "web1,web2,safe,ca1"}
+    replaced = [fleet.issuing]
+
+    def run(added):
+        key_ids = [pki.compute_key_id(_read_public_key(item)) for item in replaced]
+        return fleet.play(Run("apply", {**variables, "keyops_rotate_key_ids": key_ids, **added}))
+
+    problem_ends.check("ca-after-its-members", run, "Run this again", lambda _problem: replaced.clear())
+    assert fleet.verify() == "OK"
+
+
+def _read_public_key(item):
+    return x509.load_pem_x509_certificate(Path(item["certificate"]).read_bytes()).public_key()
 
 
 @pytest.mark.full

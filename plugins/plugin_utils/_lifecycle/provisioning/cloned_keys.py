@@ -124,7 +124,7 @@ def _find_clones(context: Context, uses: Sequence[_Use]) -> list[_Clone]:
         found = [_compare(context, use, originals.get(use.key_id)) for use in uses]
     except VaultError as error:
         cause = f"its keys were not compared with those of other hosts: {error.cause}"
-        messages.report(Message("keys-not-compared", cause, error.remedy))
+        messages.report(Message("keys-not-compared", cause))
         return []
     return [clone for clone in found if clone]
 

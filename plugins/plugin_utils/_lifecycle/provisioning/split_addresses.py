@@ -117,7 +117,7 @@ def report(context: Context, items: Iterable[Mapping[str, object]], declared: Se
         messages.report(*(_explain(context, split, declared) for split in splits))
     except VaultError as error:
         cause = f"its email addresses were not compared with those of other hosts: {error.cause}"
-        messages.report(Message("keys-not-compared", cause, error.remedy))
+        messages.report(Message("keys-not-compared", cause))
 
 
 def _explain(context: Context, split: Split, declared: Sequence[Declaration]) -> Message:

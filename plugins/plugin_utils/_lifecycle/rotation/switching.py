@@ -36,7 +36,7 @@ from ....module_utils._stores.age import item_options as age_options
 from ..._ansible.host_reply import HostReply, hold_messages
 from ..._ansible.managed_host import KeyJob, ManagedHost
 from ..._ansible.outcomes import Outcome
-from ..._certificates import known_revocations
+from ..._certificates import early_members, known_revocations
 from ..._custody.archive import confirmed_archives, lost_keys
 from ..._custody.archive.confirmed_archives import ConfirmedArchives
 from ..._state.ledger import ca_notes, host_claims, location_notes, records, standing
@@ -209,6 +209,9 @@ def _switch(job: Switching, reply: _InspectionReply, rows: list[CheckedRow]) -> 
     if any(row["state"] == "ready" and result["state"] == "waiting" for row, result in zip(rows, results)):
         # The certificate has changed since its validation, as the row's problem states.
         outcome = replace(outcome, further_values={"remedies": remedies.list_steps([offer("run again", "repeat")])})
+    for item, row in zip(job.items, results):
+        if row["changed"] and item["certificate"]:
+            early_members.report(host.name, item["key"], item["certificate"])
     if host.vault and changed:
         host.log.write("rotate", "success", _list_replacements(host, changed, revisions))
         key_notes.add_replacements(host.vault, host.name, _select_irreversible(job, changed, revisions))

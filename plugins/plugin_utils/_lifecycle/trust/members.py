@@ -30,7 +30,7 @@ from ..._ansible.host_reply import KeysFailed, explain_malformed_reply
 from ..._ansible.managed_host import ManagedHost
 from ..._ansible.play_access import PlayAccess
 from ..._ansible.variable_scope import VariableScope
-from ..._certificates import ca_lineages
+from ..._certificates import ca_lineages, early_members
 from ..._state.ledger import member_crls, standing
 from . import banned_roots, ca_reports, former_entries, trust_lists, trust_requests
 
@@ -109,11 +109,8 @@ class Member:
         for ca in self._cas:
             visits.append(PlannedVisit(ca=asdict(ca), topic=self._name_topic(ca), renews=self._needs_crls))
             if self._is_in_later_batch(ca):
-                cause = (
-                    f"{ca.item_host} has a CA, and comes after some of its members, which get its changes only in the "
-                    "next run"
-                )
-                messages.report(Message("ca-after-its-members", cause))
+                for certificate in ca.certificates:
+                    early_members.note(self._host.name, str(ca.item_host), certificate)
         return {"changed": False, **TrustValues(is_member=True, visits=visits)}
 
     def update(self, reported: Mapping[str, Mapping[str, Any]]) -> TaskResult:

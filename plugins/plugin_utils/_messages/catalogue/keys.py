@@ -171,12 +171,9 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "ca-after-its-members",
-        Kind.ADVICE,
-        "The batches put a CA's host after some of its members. They get its present roots and CRLs all the same. "
-        "If its key is replaced later in this run, they keep trusting the former one, and get the new one in the next "
-        "run. An incident has no batches",
-        "List it first in keyops_hosts",
-        is_about_host=False,
+        Kind.PROBLEM,
+        "A CA's key was replaced after the batch of some of its members, which lack its new root or CRL",
+        "Run this again. To avoid this, list the CA's host first in `keyops_hosts`",
     ),
     Entry(
         "unread-people-ca",

@@ -276,8 +276,8 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "keys-not-compared",
-        Kind.ADVICE,
-        "The vault has failed during the comparison of a host's keys with those of other hosts. The next run "
-        "compares them",
+        Kind.PROBLEM,
+        "The vault has failed during the comparison of a host's keys with those of other hosts",
+        "Run this again once the vault answers",
     ),
 )
