@@ -8,8 +8,10 @@ Any cell may be a password, even in another column. Messages therefore give line
 
 from __future__ import annotations
 
+import stat
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from pathlib import Path
 
 from ..._base.errors import FileError, OptionError
 from ..._base.formats import csv_tables
@@ -76,10 +78,14 @@ def read(path: str) -> tuple[list[Row], list[Message]]:
     if not is_unicode:
         cause = f"list: {path}: it is not UTF-8 and was read as Windows-1252"
         advice.append(Message("import-list-not-utf8", cause, place=path))
-    if existing.mode & 0o004:
+    if existing.mode & stat.S_IROTH and _can_everyone_reach(path):
         cause = f"list: {path}: it has passwords, and its mode lets every user read it"
-        advice.append(Message("import-list-world-readable", cause, Remedy("run chmod o-r on it"), place=path))
+        advice.append(Message("import-list-world-readable", cause, Remedy("Run chmod o-r on it"), place=path))
     return rows, advice
+
+
+def _can_everyone_reach(path: str) -> bool:
+    return all(directory.stat().st_mode & stat.S_IXOTH for directory in Path(path).resolve().parents)
 
 
 def _decode_text(content: bytes) -> tuple[str, bool]:

@@ -170,8 +170,8 @@ ENTRIES = (
     ),
     Entry(
         "import-list-world-readable",
-        Kind.ADVICE,
-        "Your own list for an import has passwords, and every user can read it. The import only reads that file",
+        Kind.PROBLEM,
+        "An import's list has the passwords of keys, and every user of its host can read it",
         "Run `chmod o-r` on it",
     ),
     Entry(

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import tempfile
 from pathlib import Path
 
 import pytest
@@ -154,6 +155,18 @@ def test_a_list_in_a_dos_code_page_is_read_and_fails_the_run_until_it_is_utf8(tm
 
     run = problem_ends.call(read_list)
     problem_ends.check("import-list-not-utf8", run, "CSV UTF-8", lambda _problem: path.write_bytes(text.encode()))
+
+
+def test_a_list_that_every_user_can_read_is_a_problem():
+    with tempfile.TemporaryDirectory(dir="/tmp") as directory:
+        path = Path(directory, "list.csv")
+        path.write_text("file,owner,password\na.pfx,anna,x\n")
+        path.chmod(0o644)
+        run = problem_ends.call(lambda: messages.report(*import_list.read(str(path))[1]))
+        assert run({}).succeeded
+
+        path.parent.chmod(0o755)
+        problem_ends.check("import-list-world-readable", run, "chmod o-r", lambda _problem: path.chmod(0o640))
 
 
 def test_an_unlisted_pkcs12_file_is_named_whatever_its_extension(workshop):
