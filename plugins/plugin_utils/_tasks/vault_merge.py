@@ -201,9 +201,9 @@ def _merge_copy(task: ControllerTask[protocol.Options], copy: Vault, reasons: Ma
         merge.restore(both, plan)
     collisions = plan.list_omitted(Reason.COLLISION) if both.is_trusted and not task.check_mode else []
     has_noted = bool(collisions) and archive_rules.note_colliding_certificates(both, collisions)
-    alarms = archive_rules.raise_alarms(both, task.log) if both.is_trusted else []
+    frozen_ids, has_new_alarm = archive_rules.raise_alarms(both, task.log) if both.is_trusted else ([], False)
     messages.report(*(replace(omission, place=task.params["copy"] or "") for omission in omissions))
-    messages.report(*merge_report.describe_signing_keys(plan, task.vault), *orders, *alarms)
+    messages.report(*merge_report.describe_signing_keys(plan, task.vault, frozen_ids), *orders)
 
     rows: list[protocol.Row] = []
     for agent_id, count in counts_by_agent.items():
@@ -212,7 +212,7 @@ def _merge_copy(task: ControllerTask[protocol.Options], copy: Vault, reasons: Ma
     summary += merge_report.summarize(plan, both.is_trusted, task.check_mode)
     left, remedy = merge_report.describe_rejected(plan)
     return {
-        "changed": bool(plan.restored or has_lost_bans or has_noted or alarms),
+        "changed": bool(plan.restored or has_lost_bans or has_noted or has_new_alarm),
         "results": sorted(rows, key=lambda row: (row["agent"], row["agent_id"])),
         "restored": merge_report.list_restored(plan),
         "not_restored": merge_report.list_omitted(plan),

@@ -24,7 +24,7 @@ def list_messages(path: str, mode: int, links: int = 1, has_mode_option: bool = 
         has_mode_option: Whether its item sets ``mode``.
     """
     found = []
-    if not has_mode_option and mode & stat.S_IROTH:
+    if not has_mode_option and mode & (stat.S_IROTH | stat.S_IWOTH):
         found.append(explain_public_mode(path, mode))
     elif not has_mode_option and mode & (stat.S_IRWXO | stat.S_IXGRP):
         cause = f"{path}: its mode {mode:04o} is wider than 0660, and was not changed"
@@ -35,11 +35,13 @@ def list_messages(path: str, mode: int, links: int = 1, has_mode_option: bool = 
 
 
 def explain_public_mode(path: str, mode: int) -> Message:
-    """Return why a key that every user can read is not rotated."""
-    cause = (
-        f"{path}: its mode {mode:04o} gives every user access to the private key. A new key does not inherit that, and "
-        f"a service may rely on it, so {choose('rotate', 'a rotation')} refuses this key until its item has a mode"
-    )
+    """Return the problem of a key that every user can read or change. One that they can read is not rotated."""
+    cause = f"{path}: its mode {mode:04o} gives every user access to the private key"
+    if mode & stat.S_IROTH:
+        cause += (
+            ". A new key does not inherit that, and a service may rely on it, so "
+            f"{choose('rotate', 'a rotation')} refuses this key until its item has a mode"
+        )
     remedy = offer("give mode: '0600', or mode: '0640' with the service's group as group", "correct")
     return Message("world-readable-key", cause, remedy, place=path)
 

@@ -12,13 +12,13 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "world-readable-key",
         Kind.PROBLEM,
-        "Every user can read a key file, so a rotation refuses it",
+        "Every user can read or change a key file. A rotation refuses one that they can read",
         "Set `mode` in the item",
     ),
     Entry(
         "wide-key-file-mode",
         Kind.ADVICE,
-        "A key file's mode has needless bits beyond 0660, but other users cannot read it",
+        "A key file's mode has needless bits beyond 0660, but other users can neither read nor change it",
         "Set `mode` in the item",
     ),
     Entry(

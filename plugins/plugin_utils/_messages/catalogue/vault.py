@@ -207,16 +207,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "copy-has-signing-keys",
         Kind.PROBLEM,
-        "A copy has the archive of a registered signing key that is not banned",
+        "A merge finds that the copy or the vault has the archive of a signing key that is not banned",
         "Report the key to the playbook `compromise`",
-    ),
-    Entry(
-        "merged-signing-key-archived",
-        Kind.ADVICE,
-        "A merge has frozen an archived key that the copy knows as a signing key. `status` and the audit fail for "
-        "that alarm",
-        "Revoke its certificates, and generate a new key",
-        is_about_host=False,
     ),
     Entry(
         "merged-keys-not-revoked",

@@ -41,6 +41,21 @@ def require_not_registered(vault: Vault, log: TaskLog, written: Mapping[str, Rec
         raise_alarm(vault, log, [written[key_id] for key_id in conflicts])
 
 
+def record_alarm(vault: Vault, log: TaskLog, archived: Sequence[Record]) -> None:
+    """Do what ``raise_alarm`` does, without failing."""
+    if log.check_mode:
+        return
+    reason = "archived, and registered as a signing key"
+    key_ids = sorted(revision.key_id for revision in archived)
+    for revision in archived:
+        entry_ids = signing_register.list_covering_ids(revision.key_id, revision.public_key)
+        for entry_id in sorted(signing_register.find_proven(vault, entry_ids)):
+            evidence = [paths.signing_key(entry_id), paths.record(revision.key_id, 1)]
+            freezes.freeze(vault, revision.key_id, reason, evidence)
+    log.write("freeze", "alarm", [(key_id, reason) for key_id in key_ids])
+    alarms.add(vault, dict.fromkeys(key_ids, reason))
+
+
 def raise_alarm(vault: Vault, log: TaskLog, archived: Sequence[Record]) -> None:
     """Log and store a security alert that these archived keys are also in the vault's list of signing keys, and fail.
 
@@ -50,17 +65,9 @@ def raise_alarm(vault: Vault, log: TaskLog, archived: Sequence[Record]) -> None:
     Raises:
         SigningRegisterRefused: Always.
     """
-    reason = "archived, and registered as a signing key"
-    key_ids = sorted(revision.key_id for revision in archived)
-    if not log.check_mode:
-        for revision in archived:
-            entry_ids = signing_register.list_covering_ids(revision.key_id, revision.public_key)
-            for entry_id in sorted(signing_register.find_proven(vault, entry_ids)):
-                evidence = [paths.signing_key(entry_id), paths.record(revision.key_id, 1)]
-                freezes.freeze(vault, revision.key_id, reason, evidence)
-        log.write("freeze", "alarm", [(key_id, reason) for key_id in key_ids])
-        alarms.add(vault, dict.fromkeys(key_ids, reason))
+    record_alarm(vault, log, archived)
 
+    key_ids = sorted(revision.key_id for revision in archived)
     text = "generate a new key"
     steps = list_steps(offer(text, "replace_key", key_id=key_id) for key_id in key_ids)
     conversion = ""

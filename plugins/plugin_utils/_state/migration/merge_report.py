@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from ....module_utils._base.formats import paths
 from ....module_utils._base.formats.names import escape_controls, join_first
@@ -96,11 +96,17 @@ def describe_omissions(plan: Plan, origin: Origin) -> Iterator[Message]:
         yield _explain_distrust(untrusted, plan.incidents, origin)
 
 
-def describe_signing_keys(plan: Plan, vault: Vault) -> Iterator[Message]:
-    """Yield a message for each of the vault's signing keys that the copy has archived, until that key is banned."""
-    key_ids = {path.split("/")[1] for path in _select(plan, Reason.SIGNING_KEY, paths.RECORDS)}
+def describe_signing_keys(plan: Plan, vault: Vault, frozen_ids: Collection[str]) -> Iterator[Message]:
+    """Yield a message for each key that one side has archived and the other knows to sign, until that key is banned.
+
+    Args:
+        frozen_ids: The vault's archived keys that the copy has registered.
+    """
+    key_ids = {path.split("/")[1] for path in _select(plan, Reason.SIGNING_KEY, paths.RECORDS)}.union(frozen_ids)
     for key_id in sorted(key_ids.difference(standing.find_banned(vault, key_ids))):
         cause = f"ALARM: the copy has an archive of the registered signing key {key_id}, which was not restored"
+        if key_id in frozen_ids:
+            cause = f"ALARM: the vault has an archive of {key_id}, which is frozen, since the copy shows that it signs"
         text = f"Run compromise with {format_assignment('keyops_compromised_keys', key_id)} and keyops_reason"
         remedy = offer(text, "run", playbook="compromise", keyops_compromised_keys=key_id, keyops_reason="REASON")
         yield Message("copy-has-signing-keys", cause, remedy, key_id=key_id)

@@ -10,9 +10,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from itertools import groupby
 
-from .....module_utils._base.errors import SigningRegisterRefused
 from .....module_utils._base.formats import paths
-from .....module_utils._base.messages import Message
 from ...log.task_log import TaskLog
 from .. import known_keys, records, signing_conflicts, signing_register, stored_shares, unexpired_certificates
 from ..entries import key_notes
@@ -88,23 +86,22 @@ def note_colliding_certificates(both: Comparison, omitted: Iterable[str]) -> boo
     return bool(missing)
 
 
-def raise_alarms(both: Comparison, log: TaskLog) -> list[Message]:
+def raise_alarms(both: Comparison, log: TaskLog) -> tuple[list[str], bool]:
     """Freeze the keys that the vault has archived while it lacked their entries in the signing register.
 
     Returns:
-        The alarms, as messages.
+        The IDs of these keys, and whether any alarm is new.
     """
-    alarms = []
+    key_ids = []
+    is_new = False
     for key_id, revisions in groupby(records.iterate_all_valid(both.vault), key=lambda revision: revision.key_id):
         revision = next(revisions)
         entry_ids = signing_register.list_covering_ids(key_id, revision.public_key)
         if not signing_register.find_proven(both.copy, entry_ids):
             continue
+        key_ids.append(key_id)
         expected = {paths.freeze(key_id, 1), paths.alarm(key_id)}
-        if both.vault.exists(expected) == expected:
-            continue
-        try:
-            signing_conflicts.raise_alarm(both.vault, log, [revision])
-        except SigningRegisterRefused as alarm:
-            alarms.append(Message("merged-signing-key-archived", alarm.cause, alarm.remedy, key_id=key_id))
-    return alarms
+        if both.vault.exists(expected) != expected:
+            signing_conflicts.record_alarm(both.vault, log, [revision])
+            is_new = True
+    return key_ids, is_new

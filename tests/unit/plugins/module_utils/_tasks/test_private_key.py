@@ -464,6 +464,13 @@ def test_a_new_key_is_never_open_to_everybody(host, reported):
     assert host.run(host.key(regenerate="always")).results[0]["mode"] == "0640"
 
 
+def test_a_key_that_everybody_can_change_is_reported(host, reported):
+    (made,) = host.run(host.key()).results
+    os.chmod(made["key"], 0o602)
+    host.run(host.key())
+    assert [message.id for message in reported] == ["world-readable-key"]
+
+
 def test_a_new_key_in_a_folder_with_a_default_list(host):
     file_acl.let_group_read_new_files(host.keys, 8)
     (made,) = host.run(host.key()).results

@@ -323,8 +323,12 @@ def test_a_restored_registration_freezes_the_archive_of_its_key(site):
         signing_register.register(vault, [entry])
     site.roll_back()
 
-    assert site.merge()["warnings"][0].startswith("ALARM")
+    def report_theft(_problem):
+        site.company.controller.run("key_compromise", key_ids=[site.key_id], reason="it was archived")
+
+    site.merge()
     assert paths.freeze(site.key_id, 1) in read_objects(site.path) and not site.merge()["changed"]
+    problem_ends.check("copy-has-signing-keys", problem_ends.call(site.merge), "since the copy shows", report_theft)
 
 
 def test_diverged_journals_are_merged_entry_by_entry(vaults):
