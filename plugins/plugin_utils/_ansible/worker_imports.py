@@ -28,6 +28,8 @@ from ...module_utils._base.errors import has_missing_libraries
 
 #: A file that a single worker has needed may never be needed again, as in a run for one host.
 _MINIMUM_WORKERS = 2
+#: Slow libraries that are imported inside a function, and so do not come with any of the collection's files.
+_LATE_LIBRARIES = ("jsonschema",)
 
 
 class WorkerImports:
@@ -59,9 +61,9 @@ class WorkerImports:
 
 
 def list_modules() -> list[str]:
-    """Return the full names of the Python modules in module_utils and plugin_utils."""
+    """Return the full names of the Python modules in module_utils and plugin_utils, and of the late libraries."""
     plugins = Path(__file__).parents[2]
-    names = []
+    names = list(_LATE_LIBRARIES)
     for path in plugins.glob("*_utils/**/*.py"):
         name = ".".join(path.parts[len(plugins.parts) :]).removesuffix(".py")
         names.append(f"ansible_collections.keyops.lifecycle.plugins.{name}")

@@ -69,10 +69,13 @@ def load_policy(value: object, option: str = "policy") -> Policy:
 
     Raises:
         PolicyError: The document is too large, or invalid. The message lists every error with its path.
+            Also if the controller lacks jsonschema, which the exact name of a profile does not need.
     """
     if isinstance(value, str):
         if _is_path(value):
             raise PolicyError(_explain_path_unsupported(value, option))
+        if value in PROFILES:
+            return _build_policy({"extends": value})
         value = {"extends": value}
 
     policy_limits.check_size(value, option)

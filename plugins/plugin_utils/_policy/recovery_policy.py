@@ -52,7 +52,7 @@ def check_destinations(option: object, destinations: Iterable[Destination]) -> O
     try:
         policy = policy_loading.load_policy(option)
     except PolicyError as error:
-        cause = f"the recovery is not compared with the policy, which is invalid: {error.cause}"
+        cause = f"the recovery is not compared with the policy, which cannot be used: {error.cause}"
         return Outcome([Message("unreadable-policy", cause, error.remedy)])
 
     found = []

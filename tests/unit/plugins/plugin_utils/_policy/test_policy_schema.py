@@ -2,12 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The check of documents: the vectors, and the same judgement as the library jsonschema with the same schema."""
+"""The check of documents: the vectors, and a message for everything that the library jsonschema refuses."""
 
 from __future__ import annotations
 
 import copy
 import json
+import sys
 from pathlib import Path
 
 import jsonschema
@@ -76,7 +77,7 @@ def _changed(whole: object, place: tuple, value: object, name: str | None) -> ob
 
 @settings(max_examples=soak.times(40, 2000), deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(st.data())
-def test_changed_documents_are_judged_as_by_the_library(data: st.DataObject) -> None:
+def test_changed_documents_are_explained_or_loaded(data: st.DataObject) -> None:
     documents = [
         VECTORS["ok-team"]["document"],
         policy_loading.read_profile("cabf-smime"),
@@ -109,6 +110,25 @@ def test_long_texts_are_not_quoted(text: str) -> None:
         assert all(text not in message for dummy, message in policy_schema.find_errors(value))
 
 
-def test_a_schema_that_uses_more_is_noticed() -> None:
-    with pytest.raises(NotImplementedError):
-        list(policy_schema._Checker({}).check({"patternProperties": {}}, {}, ""))
+def test_errors_are_explained_in_document_order() -> None:
+    rules = {"owners": ["a", "a"], "minimum_agents": 0, 5: 1, "archiv": 1, "protection": [], "export": {"note": 1}}
+    errors = dict(policy_schema.find_errors({"all_usages": rules, "extends": "defalt"}))
+    assert errors.pop("all_usages.5").startswith("is unknown; expected one of algorithms, ")
+    assert list(errors.items()) == [
+        ("all_usages.owners[1]", '"a" occurs twice in the list'),
+        ("all_usages.minimum_agents", "must be at least 1"),
+        ("all_usages.archiv", "is unknown (did you mean archive?)"),
+        ("all_usages.protection", "must not be empty"),
+        ("all_usages.export", "value is missing"),
+        ("all_usages.export.note", "must be string, not integer"),
+        ("extends", f'"defalt" is not one of {", ".join(policy_loading.PROFILES)} (did you mean default?)'),
+    ]
+
+
+def test_only_a_document_needs_the_library(monkeypatch: pytest.MonkeyPatch) -> None:
+    with_library = policy_loading.load_policy({"extends": "cnsa-2.0"})
+    monkeypatch.setitem(sys.modules, "jsonschema", None)
+    assert policy_loading.load_policy("cnsa-2.0") == with_library
+    with pytest.raises(PolicyError, match=r"jsonschema 4\.10 or later on the controller") as caught:
+        policy_loading.load_policy({"extends": "cnsa-2.0"})
+    assert "requirements.txt" in caught.value.remedy.text

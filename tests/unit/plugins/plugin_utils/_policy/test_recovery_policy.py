@@ -154,7 +154,7 @@ def test_disk_key_is_exempt(loss: Loss) -> None:
 
 def test_invalid_policy_does_not_stop_a_recovery(loss: Loss) -> None:
     result = loss.recover({"usages": {"key_agreement": {"protecton": ["token"]}}})
-    assert any("the policy, which is invalid" in warning for warning in result["warnings"])
+    assert any("the policy, which cannot be used" in warning for warning in result["warnings"])
     assert loss.path.exists()
 
 
