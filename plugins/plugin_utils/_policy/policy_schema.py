@@ -94,23 +94,22 @@ def _describe(keyword: str, schema: Schema, value: Any) -> str:
     """Return why a value violates a keyword of a schema."""
     expected = schema[keyword]
     own_text = schema.get("errorMessage")
-    match keyword:
-        case "type":
-            names = [expected] if isinstance(expected, str) else expected
-            return own_text or f"must be {' or '.join(names)}, not {_get_json_type(value)}"
-        case "enum":
-            names = [str(choice) for choice in expected if choice is not None]
-            text = own_text or f"{_format_value(value)} is not one of {', '.join(names)}"
-            return text + suggest(value, names)
-        case "pattern":
-            return f"{_format_value(value)} {own_text or f'does not match {expected}'}"
-        case "required":
-            missing = [name for name in expected if name not in value]
-            return f"{missing[0]} is missing"
-        case "minimum":
-            return own_text or f"must be at least {expected}"
-        case "minItems" | "minLength" if expected == 1:
-            return own_text or "must not be empty"
+    if keyword == "type":
+        names = [expected] if isinstance(expected, str) else expected
+        return own_text or f"must be {' or '.join(names)}, not {_get_json_type(value)}"
+    if keyword == "enum":
+        names = [str(choice) for choice in expected if choice is not None]
+        text = own_text or f"{_format_value(value)} is not one of {', '.join(names)}"
+        return text + suggest(value, names)
+    if keyword == "pattern":
+        return f"{_format_value(value)} {own_text or f'does not match {expected}'}"
+    if keyword == "required":
+        missing = [name for name in expected if name not in value]
+        return f"{missing[0]} is missing"
+    if keyword == "minimum":
+        return own_text or f"must be at least {expected}"
+    if keyword in ("minItems", "minLength") and expected == 1:
+        return own_text or "must not be empty"
     return own_text or f"violates the schema's {keyword}: {json.dumps(expected)}"
 
 
