@@ -49,6 +49,9 @@ minor_changes:
     former keys' valid certificates, with the command that revokes them.
 bugfixes:
   - >-
+    serial numbers - ``keyops_find`` and ``keyops_revoked_by_hand`` accept them as OpenSSL, Windows and the collection print them, also zero and negative
+    ones. A certificate with a negative serial number can be imported into a token.
+  - >-
     ACME - an HTTP 500 with ``Retry-After``, as Let's Encrypt sends it, hid the renewal windows of the host's other certificates, and prevented the second
     attempt at an order.
   - >-

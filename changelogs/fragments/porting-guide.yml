@@ -378,4 +378,5 @@ breaking_changes:
     **9c. Scripts: some values in results have changed,** so adapt your comparisons. Every lost key has the ``error_class`` ``KeyLost``, also one that had
     ``KeyNotFound`` or ``KeyExists`` because its certificate, CSR or successor remains. The remedy action ``run_role`` is removed, with the line of entry 4a.
     In an incident's report, the steps that no run can check have moved from "Left to do" to "Advice". In an import's report, a file that you have accepted
-    has the state ``accepted``.
+    has the state ``accepted``. A certificate's ``serial`` has no leading zeros, and a negative one has its sign, so all results, reports and a CA's
+    records now agree. Compare it as a number, with ``int(base=16)``. ``keyops_to_revoke.serial`` keeps its whole bytes.

@@ -163,7 +163,8 @@ options:
     default: []
   revoked_by_hand:
     description:
-      - Serial numbers, in hexadecimal, of certificates that were revoked manually.
+      - Serial numbers, in hexadecimal, of certificates that were revoked manually. Paste them as OpenSSL, Windows or
+        this collection prints them.
       - V(request:REFERENCE) reports that a CA has denied a request that it held, or has revoked its certificate.
     type: list
     elements: str

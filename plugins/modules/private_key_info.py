@@ -515,7 +515,7 @@ results:
               returned: always
               version_added: 1.1.0
             serial:
-              description: The serial number in lower-case hex. V(null) for a CSR.
+              description: The serial number in lower-case hex, without leading zeros. V(null) for a CSR.
               type: str
               returned: always
               version_added: 1.1.0
@@ -648,7 +648,7 @@ certificates:
       type: str
       returned: always
     serial:
-      description: The serial number in lower-case hex.
+      description: The serial number in lower-case hex, without leading zeros.
       type: str
       returned: always
     not_before:

@@ -18,6 +18,7 @@ from typing import Any
 from .._base import receipt_files
 from .._base.errors import FileMissing, FormatError, KeyNotFound, OptionError, record_missing_library
 from .._base.formats import times, x509_loading
+from .._base.formats.serial_numbers import SerialNumber
 from .._base.host_task import FlowResult, HostTask
 from .._base.locations import uri as uris
 from .._base.locations.location import KeyLocation
@@ -155,6 +156,6 @@ def _build_result_row(pair: _KeyAndCertificate, changed: bool, state_dir: str) -
         "archived": receipt_files.read_receipt(state_dir, key_id) is not None,
         "signs": token_facts.may_sign(key.attributes) if key else None,
         "subject": pair.certificate.subject.rfc4514_string(),
-        "serial_number": f"{pair.certificate.serial_number:x}",
+        "serial_number": str(SerialNumber(pair.certificate.serial_number)),
         "not_after": times.format_time(get_validity_time(pair.certificate, "not_valid_after")),
     }

@@ -30,6 +30,7 @@ from .._base.errors import (
     record_missing_library,
 )
 from .._base.formats import canonical, times, x509_loading
+from .._base.formats.serial_numbers import SerialNumber
 from .._base.fs import safe_files
 from .._base.host_task import FlowResult, HostTask
 from .._lifecycle.certification import former_ca_keys
@@ -169,7 +170,7 @@ def _describe_revoked(
     newly_listed: Sequence[Revocation],
 ) -> dict[bytes, RevocationRow]:
     """Return, by DER, the row of each revoked certificate. One under a former name of the CA names its own CRL."""
-    new_serials = {int(revocation.serial, 16) for revocation in newly_listed}
+    new_serials = {revocation.serial for revocation in newly_listed}
     rows = {}
     for der, certificate in revoked.items():
         rows[der] = build_row(der, "revoked", changed=certificate.serial_number in new_serials)
@@ -270,7 +271,7 @@ def _revoke(
         withheld = update.explain_withheld()
         raise _CrlWithheld(withheld.cause, withheld.remedy)
     messages.report(*update.notices)
-    serials = [revocation.serial for revocation in unlisted]
+    serials = [str(revocation.serial) for revocation in unlisted]
     result = protocol.CrlResult(crl=update.crl.path, next_update=update.crl.next_update, serials=serials)
     if update.late_revocations:
         return update.is_due, unlisted, {**result, "late_revocations": update.late_revocations}
@@ -282,7 +283,7 @@ def _record_former_names(ca: CertificateAuthority, records: Records, certificate
     under_former_names = [certificate for certificate in certificates if certificate.issuer != ca.chain[0].subject]
     if not under_former_names:
         return
-    recorded = {int(serial, 16) for _key_id, serial in records.list_issued()}
+    recorded = {serial for _key_id, serial in records.list_issued()}
     records.add_issued(certificate for certificate in under_former_names if certificate.serial_number not in recorded)
 
 
@@ -310,7 +311,9 @@ def _describe_current_crl(
 
 def _list_revocations(records: Records, certificates: Sequence[x509.Certificate], reason: str) -> list[Revocation]:
     """Return the requested revocations. For ``keyCompromise``, include all recorded certificates of the same keys."""
-    key_id_by_serial = {f"{certificate.serial_number:x}": _read_key_id(certificate) for certificate in certificates}
+    key_id_by_serial = {
+        SerialNumber(certificate.serial_number): _read_key_id(certificate) for certificate in certificates
+    }
     if any(certificate.serial_number <= 0 for certificate in certificates):
         raise IssuerRefused("a CRL cannot list a serial number that is not positive; replace the CA")
     if reason == KEY_COMPROMISE:

@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ...module_utils._base.errors import FormatError
+from ...module_utils._base.formats.serial_numbers import SerialNumber
 from ...module_utils._pki.ca.ca_records import Records
 from ...module_utils._pki.keys import certificate_parts
 from .._ansible.host_reply import explain_malformed_reply
@@ -67,4 +68,4 @@ def is_recorded_as_revoked(certificate: bytes, records: Records) -> bool:
     serial = certificate_parts.read(certificate, tolerant=True).fields[0].body
     if not _MIN_SERIAL_LENGTH <= len(serial) <= _MAX_SERIAL_LENGTH:
         return False
-    return records.has_revocation(int.from_bytes(serial, "big"))
+    return records.has_revocation(SerialNumber.decode(serial))

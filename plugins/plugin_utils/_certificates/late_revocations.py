@@ -14,6 +14,7 @@ from ...module_utils._base.errors import FormatError, VaultError, record_missing
 from ...module_utils._base.formats import canonical, x509_loading
 from ...module_utils._base.formats.canonical import check_digest
 from ...module_utils._base.formats.names import escape_controls, join_first
+from ...module_utils._base.formats.serial_numbers import SerialNumber
 from ...module_utils._base.messages import Message
 from ...module_utils._pki.keys import certificate_signature
 from ...module_utils._protocol.revocation_notes import LateRevocations
@@ -56,7 +57,8 @@ def _find_listed(vault: Vault, report: LateRevocations) -> list[Certificate]:
         crl = x509.load_pem_x509_crl(report["crl"].encode())
         if not certificate_signature.is_signed_by(crl, ca_key):
             raise FormatError("the CRL is not signed by its CA")
-        serials = {f"{entry.serial_number:x}" for entry in crl}.intersection(map(str, report["serials"]))
+        reported = {SerialNumber.parse(str(text)) for text in report["serials"]}
+        serials = reported.intersection(entry.serial_number for entry in crl)
 
     listed = []
     for known in unexpired_certificates.read(vault, KeyEvidence(vault, key_ids).archives, key_ids):
@@ -64,7 +66,7 @@ def _find_listed(vault: Vault, report: LateRevocations) -> list[Certificate]:
             certificate = x509_loading.load_certificate(known.der)
         except FormatError:
             continue  # a CA revokes only what it can parse
-        if f"{certificate.serial_number:x}" in serials and certificate_signature.is_signed_by(certificate, ca_key):
+        if certificate.serial_number in serials and certificate_signature.is_signed_by(certificate, ca_key):
             listed.append(known)
     return listed
 

@@ -19,6 +19,7 @@ from urllib.parse import quote
 from ...module_utils._base import messages
 from ...module_utils._base.errors import FormatError, OptionError, VaultError, VaultForbidden, record_missing_library
 from ...module_utils._base.formats import x509_loading
+from ...module_utils._base.formats.serial_numbers import SerialNumber
 from ...module_utils._base.messages import Message
 from ...module_utils._base.remedies import Remedy
 from ...module_utils._pki.keys.certificate_signature import is_signed_by
@@ -62,7 +63,8 @@ def revoke(server: Server, mount: str, certificates: Sequence[str], check_mode: 
 
         The outcome is ``unknown`` if the vault server's PKI secrets engine did not issue the certificate.
         """
-        stored = _read_entry(server, f"{mount}/cert/{_format_serial(certificate.serial_number)}")
+        serial = SerialNumber(abs(certificate.serial_number))  # the engine stores no sign
+        stored = _read_entry(server, f"{mount}/cert/{serial.format_for_ca('-')}")
         if not _is_issued_by_engine(certificate, stored, get_issuer_keys):
             return Outcome("unknown")
         if stored.get("revocation_time"):
@@ -115,12 +117,6 @@ def _is_issued_by_engine(
         stored_der = revocation_outcomes.read_leaf(str(stored.get("certificate")))
         return stored_der == certificate.public_bytes(Encoding.DER)
     return any(is_signed_by(certificate, key) for key in get_issuer_keys())
-
-
-def _format_serial(serial: int) -> str:
-    """Format a serial number as the PKI engine expects it: hexadecimal bytes, separated by hyphens."""
-    length = max(1, (serial.bit_length() + 7) // 8)
-    return abs(serial).to_bytes(length, "big").hex("-")
 
 
 def _read_issuer_keys(server: Server, mount: str) -> list[Any]:
@@ -189,6 +185,6 @@ def _revoke(server: Server, mount: str, certificate: x509.Certificate) -> Outcom
     if response.status == 200 and any(_EXPIRED_WARNING.match(warning) for warning in warnings):
         return Outcome("revoked")
     raise VaultError(
-        f"{mount}/revoke did not revoke serial number {certificate.serial_number:x} "
+        f"{mount}/revoke did not revoke serial number {SerialNumber(certificate.serial_number)} "
         f"({response.status} {response.errors or warning_line}); see the server's log"
     )

@@ -21,6 +21,7 @@ from typing import Any
 from ..._base import masking, messages, remedies
 from ..._base.errors import FormatError, KeyNotFound, KeyopsError, WrongPin, record_missing_library
 from ..._base.formats import times, x509_loading
+from ..._base.formats.serial_numbers import SerialNumber
 from ..._base.host_task import FlowResult, HostTask
 from ..._base.locations.location import KeyLocation
 from ..._base.messages import Message
@@ -308,8 +309,8 @@ def _record(task: _Task, records: Records, certificates: Sequence[bytes]) -> boo
         known = records.read_revocations()
         changed = []
         for der in certificates:
-            serial = x509_loading.load_certificate(der).serial_number
-            revocation = Revocation(f"{serial:x}", identity.key_id_of_certificate(der), task.params["reason"], now)
+            serial = SerialNumber(x509_loading.load_certificate(der).serial_number)
+            revocation = Revocation(serial, identity.key_id_of_certificate(der), task.params["reason"], now)
             previous = known.get(revocation.serial)
             merged = previous.merge(revocation) if previous else revocation
             if serial > 0 and merged != previous:  # a CRL can list no other serial number

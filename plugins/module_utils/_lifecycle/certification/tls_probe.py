@@ -20,6 +20,7 @@ import time
 
 from ..._base.algorithms import ML_DSA
 from ..._base.errors import FormatError
+from ..._base.formats.serial_numbers import SerialNumber
 from ..._pki.keys import certificate_parts, der
 from . import starttls
 
@@ -266,7 +267,7 @@ def _read_key_oid(certificate: bytes) -> str:
 def _describe_certificate(certificate: bytes) -> str:
     """Return the serial number and the day of expiry of a DER certificate, or raise FormatError."""
     fields = certificate_parts.read(certificate, tolerant=True).fields
-    serial = int.from_bytes(fields[0].body, "big", signed=True)
+    serial = SerialNumber.decode(fields[0].body)
     not_after = fields[3].children()[-1]
     digits = not_after.body
     if not_after.tag == _UTC_TIME:
@@ -275,7 +276,7 @@ def _describe_certificate(certificate: bytes) -> str:
     if not digits[:8].isdigit():
         raise FormatError("its expiry is malformed")
     day = digits[:8].decode()
-    return f"serial {serial:x}, expires {day[:4]}-{day[4:6]}-{day[6:]}"
+    return f"serial {serial}, expires {day[:4]}-{day[4:6]}-{day[6:]}"
 
 
 def _suggest_starttls(error: OSError, protocol: str | None) -> str:

@@ -115,7 +115,7 @@ def _is_ca_record(records_dir: str, name: str, facts: CertificateFacts) -> bool:
     """Return whether a file is a CA's record of a certificate that it has issued (_pki/ca/ca_records.py)."""
     if facts.kind != certificate_parts.CERTIFICATE:
         return False
-    serial = describe.describe_certificate(facts)["serial"].lstrip("0")
+    serial = describe.describe_certificate(facts)["serial"]
     return name == f"{facts.key_id}-{serial}.pem" and os.path.isdir(os.path.join(records_dir, "revoked"))
 
 

@@ -13,6 +13,7 @@ import hashlib
 import textwrap
 from collections.abc import Sequence
 
+from ..._base.formats.serial_numbers import SerialNumber
 from ..._pki.discovery import describe
 from ..._pki.usage import usages
 from ..._protocol._people_keys import PageText
@@ -85,7 +86,7 @@ def _format_certificates(text: PageText, keys: Sequence[CheckedKey]) -> list[str
         use = f"{key.use} of mail" if key.is_for_mail else key.use
         expiry = (description["not_after"] or "").partition("T")[0]
         lines.append(f"  Certificate for {use}, valid until {expiry}")
-        lines.append(f"    Serial   {_format_bytes(bytes.fromhex(description['serial']))}")
+        lines.append(f"    Serial   {_format_bytes(SerialNumber.parse(description['serial']).encode())}")
         if len(text["file_names"]) > 1:
             lines.append(f"    In       {text['file_names'][keys.index(key)]}")
     return lines

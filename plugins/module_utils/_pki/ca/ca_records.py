@@ -11,11 +11,13 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import asdict, dataclass
 
 from ..._base.errors import FileError, FormatError, StateError, record_missing_library
 from ..._base.formats import canonical, times, x509_loading
+from ..._base.formats.serial_numbers import SerialNumber
 from ..._base.fs import draft_files, file_locks, file_owners, safe_directories, safe_files
 from ..._base.messages import Message
 from ..keys import identity, pem
@@ -50,6 +52,7 @@ CA_CHAIN = "ca.pem"
 _COMPARED_NOTES = "compared-notes"
 _FIRST_FORMAT = "keyops-revoked/1"
 _FORMAT = "keyops-revoked/2"
+_ISSUED_NAME = re.compile(r"(?P<key_id>[0-9a-f]+)-(?P<serial>-?[0-9a-f]+)\.pem")
 _FIELDS = {"serial": str, "key_id": str, "reason": str, "revoked_at": str}
 #: In seconds. It is long because all hosts of a play may use one CA at once.
 _LOCK_TIMEOUT = 300.0
@@ -59,9 +62,9 @@ _BATCH_SIZE = 256
 
 @dataclass(frozen=True)
 class Revocation:
-    """One revoked certificate; ``serial`` is in hexadecimal. An imported one may have no ``key_id`` or ``reason``."""
+    """One revoked certificate. An imported one may have no ``key_id`` or ``reason``."""
 
-    serial: str
+    serial: SerialNumber
     key_id: str
     reason: str
     revoked_at: str
@@ -152,7 +155,8 @@ class Records:
         issued_path = os.path.join(self.path, "issued")
         files = []
         for certificate in certificates:
-            name = f"{identity.key_id_of_public_key(certificate.public_key())}-{certificate.serial_number:x}.pem"
+            key_id = identity.key_id_of_public_key(certificate.public_key())
+            name = f"{key_id}-{SerialNumber(certificate.serial_number)}.pem"
             content = certificate.public_bytes(serialization.Encoding.PEM)
             files.append(safe_files.NewFile(os.path.join(issued_path, name), content, 0o644))
         for start in range(0, len(files), _BATCH_SIZE):
@@ -163,20 +167,20 @@ class Records:
         """Remove the temporary files that a killed ``add_issued`` left on a file system without ``O_TMPFILE``."""
         safe_files.remove_abandoned_files(os.path.join(self.path, "issued"))
 
-    def list_issued(self) -> list[tuple[str, str]]:
-        """Return the key ID and hexadecimal serial number of each recorded certificate."""
+    def list_issued(self) -> list[tuple[str, SerialNumber]]:
+        """Return the key ID and serial number of each recorded certificate. A file with another name is not one."""
         issued = []
         for name in self._list_files("issued", ".pem"):
-            key_id, _dash, serial = name.removesuffix(".pem").partition("-")
-            issued.append((key_id, serial))
+            if parts := _ISSUED_NAME.fullmatch(name):
+                issued.append((parts["key_id"], SerialNumber(parts["serial"], 16)))
         return issued
 
     def iterate_issued(self, key_ids: Collection[str] | None = None) -> Iterator[x509.Certificate]:
         """Yield the recorded certificates of all keys or of these. Raise StateError if one is damaged."""
-        for key_id, serial in self.list_issued():
-            if key_ids is not None and key_id not in key_ids:
+        for name in self._list_files("issued", ".pem"):
+            if key_ids is not None and name.partition("-")[0] not in key_ids:
                 continue
-            path = os.path.join(self.path, "issued", f"{key_id}-{serial}.pem")
+            path = os.path.join(self.path, "issued", name)
             try:
                 der = pem.read_contents(safe_files.read_file(path), pem.CERTIFICATE)[0]
                 certificate = x509_loading.load_certificate(der)
@@ -189,15 +193,15 @@ class Records:
         files = []
         for revocation in revocations:
             path = os.path.join(self.path, "revoked", f"{revocation.serial}.json")
-            content = canonical.dumps({"format": _FORMAT, **asdict(revocation)})
+            content = canonical.dumps({"format": _FORMAT, **asdict(revocation), "serial": str(revocation.serial)})
             files.append(safe_files.NewFile(path, content, 0o644))
         safe_files.replace_all(files)
 
-    def has_revocation(self, serial: int) -> bool:
+    def has_revocation(self, serial: SerialNumber) -> bool:
         """Return whether this process can see a revocation of this serial number."""
-        return os.path.lexists(os.path.join(self.path, "revoked", f"{serial:x}.json"))
+        return os.path.lexists(os.path.join(self.path, "revoked", f"{serial}.json"))
 
-    def read_revocations(self) -> dict[str, Revocation]:
+    def read_revocations(self) -> dict[SerialNumber, Revocation]:
         """Return the recorded revocations by serial number. Raise StateError if one is damaged."""
         revocations = {}
         for name in self._list_files("revoked", ".json"):
@@ -207,7 +211,7 @@ class Records:
 
     def read_revoked_keys(self) -> dict[str, str]:
         """Return the key ID of each revoked certificate by serial number. Raise StateError if a record is damaged."""
-        return {serial: revocation.key_id for serial, revocation in self.read_revocations().items()}
+        return {str(serial): revocation.key_id for serial, revocation in self.read_revocations().items()}
 
     def _has_file(self, subdirectory: str, suffix: str) -> bool:
         """Return whether a subdirectory has a file with this suffix, without listing all of it."""
@@ -286,8 +290,9 @@ def _read_revocation(path: str) -> Revocation:
         value = canonical.load_object(content, _FIRST_FORMAT if is_first_format else _FORMAT, _FIELDS)
         reasons = _FIRST_REASONS if is_first_format else REASONS
         times.parse(value["revoked_at"])
-        if value["reason"] not in reasons or int(value["serial"], 16) <= 0:
+        serial = SerialNumber(value["serial"], 16)
+        if value["reason"] not in reasons or serial <= 0:
             raise FormatError("its reason or serial number is invalid")
     except (FormatError, ValueError) as error:
         raise StateError(f"{path} is damaged ({error}): restore it from a backup") from error
-    return Revocation(value["serial"], value["key_id"], value["reason"], value["revoked_at"])
+    return Revocation(serial, value["key_id"], value["reason"], value["revoked_at"])

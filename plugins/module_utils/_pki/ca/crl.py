@@ -17,6 +17,7 @@ from typing import Any
 
 from ..._base.errors import StateError, record_missing_library
 from ..._base.formats import times
+from ..._base.formats.serial_numbers import SerialNumber
 from ..._base.fs import safe_files
 from ..keys import certificate_signing
 from . import ca_settings, crl_dates, former_names, revocation_index
@@ -53,7 +54,7 @@ class Crl:
         file = safe_files.read_existing(self.path, _MAX_SIZE)
         try:
             self._current = x509.load_pem_x509_crl(file.content) if file else None
-            self._entries = {f"{entry.serial_number:x}": read_reason(entry) for entry in self._current or ()}
+            self._entries = {SerialNumber(entry.serial_number): read_reason(entry) for entry in self._current or ()}
         except ValueError as error:
             raise StateError(f"{self.path} is damaged: remove it and run again") from error
 
@@ -68,7 +69,7 @@ class Crl:
         """Return the content of the CRL's file."""
         return safe_files.read_file(self.path, _MAX_SIZE).decode()
 
-    def check_complete(self, revocations: Mapping[str, Revocation]) -> None:
+    def check_complete(self, revocations: Mapping[SerialNumber, Revocation]) -> None:
         """Raise StateError if the CRL lists a serial number that is missing from the CA's recorded ``revocations``."""
         lost = sorted(self._entries.keys() - revocations.keys())
         if lost:
@@ -77,13 +78,13 @@ class Crl:
                 "directory revoked from a backup"
             )
 
-    def find_unlisted(self, revocations: Mapping[str, Revocation]) -> list[Revocation]:
+    def find_unlisted(self, revocations: Mapping[SerialNumber, Revocation]) -> list[Revocation]:
         """Return the revocations that the CRL lacks, or lists with another reason."""
         return [
             revocation for serial, revocation in revocations.items() if self._entries.get(serial) != revocation.reason
         ]
 
-    def is_due(self, revocations: Mapping[str, Revocation]) -> bool:
+    def is_due(self, revocations: Mapping[SerialNumber, Revocation]) -> bool:
         """Return whether a new CRL is needed: it is missing or outdated, or a third of its period has passed."""
         if self._current is None or self.find_unlisted(revocations):
             return True
@@ -95,7 +96,7 @@ class Crl:
         is_fresh = crl_dates.is_fresh(get_utc_time(self._current, "next_update"), self._days, self._is_offline)
         return not is_fresh or self._current.issuer != self._ca.chain[0].subject
 
-    def write(self, revocations: Mapping[str, Revocation], key: Any, imported_number: int) -> None:
+    def write(self, revocations: Mapping[SerialNumber, Revocation], key: Any, imported_number: int) -> None:
         """Sign new CRLs with a number above the current and the imported one, and replace their PEM and DER files."""
         now = times.now()
         # The time keeps the numbers increasing even if the last CRL was lost.
@@ -122,7 +123,7 @@ class Crl:
         # This run has read all revocations anyway, so it also does the cleanup that takes longer with the history.
         self._records.remove_abandoned_files()
 
-    def update_index(self, revocations: Mapping[str, Revocation]) -> None:
+    def update_index(self, revocations: Mapping[SerialNumber, Revocation]) -> None:
         """Index the revocations if there are any, and the CRL lists them all."""
         if revocations and not self.find_unlisted(revocations):
             revocation_index.update(self._records, revocations.values())
@@ -167,7 +168,7 @@ def _remove_files(directory: str) -> None:
 
 def _build_entry(revocation: Revocation, this_update: datetime.datetime) -> x509.RevokedCertificate:
     """Build the CRL entry for a revoked certificate, with its serial number, revocation date and reason."""
-    builder = x509.RevokedCertificateBuilder().serial_number(int(revocation.serial, 16))
+    builder = x509.RevokedCertificateBuilder().serial_number(int(revocation.serial))
     builder = builder.revocation_date(min(times.parse(revocation.revoked_at), this_update))
     if revocation.reason:
         builder = builder.add_extension(x509.CRLReason(x509.ReasonFlags(revocation.reason)), critical=False)

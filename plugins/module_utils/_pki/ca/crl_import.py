@@ -17,6 +17,7 @@ from ..._base import algorithms
 from ..._base.errors import record_missing_library
 from ..._base.formats import times
 from ..._base.formats.names import escape_controls
+from ..._base.formats.serial_numbers import SerialNumber
 from ..._base.messages import Message
 from . import crl_dates, crl_search
 from .authority import CertificateAuthority, get_utc_time
@@ -94,10 +95,10 @@ def _add_crl(earlier: EarlierCrls, ca: CertificateAuthority, path: str, encoded:
         earlier.number = max(earlier.number, number)
     invalid_serials = []
     for revocation in revocations:
-        if 0 < int(revocation.serial, 16) < _NUMBER_LIMIT:
+        if 0 < revocation.serial < _NUMBER_LIMIT:
             earlier.revocations.setdefault(path, []).append(revocation)
         else:
-            invalid_serials.append(revocation.serial)
+            invalid_serials.append(str(revocation.serial))
     if invalid_serials:
         cause = (
             f"No new CRL can list the serial number(s) {', '.join(invalid_serials)}, which RFC 5280 forbids, of the "
@@ -145,5 +146,5 @@ def _read_entries(crl: x509.CertificateRevocationList) -> list[Revocation]:
         if is_own and reason in REASONS:
             # A date in the future would postpone the validity of the whole new CRL.
             revoked_at = min(get_utc_time(entry, "revocation_date"), now)
-            revocations.append(Revocation(f"{entry.serial_number:x}", "", reason, times.format_time(revoked_at)))
+            revocations.append(Revocation(SerialNumber(entry.serial_number), "", reason, times.format_time(revoked_at)))
     return revocations

@@ -20,6 +20,7 @@ from dataclasses import dataclass, field
 from ..._base import remedies
 from ..._base.errors import FormatError, StateError, record_missing_library
 from ..._base.formats import lead_times, times, x509_loading
+from ..._base.formats.serial_numbers import SerialNumber
 from ..._base.playbook_names import ROTATE, choose
 from ..._base.remedies import Remedy, offer
 from ..._protocol.key_services import CrlDates, SourcedCrl, TrustRequest
@@ -264,7 +265,7 @@ def _check_not_older(found: _Verified, predecessors: Sequence[x509.CertificateRe
         lost = list_serials(old) - list_serials(found.crl)
         if lost and found.origin["is_declared"]:
             raise StateError(
-                f"the CRL from {source} no longer revokes the serial number {min(lost):x}. Restore the CA's records; "
+                f"the CRL from {source} no longer revokes the serial number {min(lost)}. Restore the CA's records; "
                 "to accept that certificate again, remove the file"
             )
 
@@ -290,6 +291,6 @@ def _read_scope(crl: x509.CertificateRevocationList) -> list[x509.IssuingDistrib
     return [found.value for found in crl.extensions if isinstance(found.value, x509.IssuingDistributionPoint)]
 
 
-def list_serials(crl: x509.CertificateRevocationList) -> set[int]:
+def list_serials(crl: x509.CertificateRevocationList) -> set[SerialNumber]:
     """Return the serial numbers that a CRL revokes."""
-    return {entry.serial_number for entry in crl}
+    return {SerialNumber(entry.serial_number) for entry in crl}

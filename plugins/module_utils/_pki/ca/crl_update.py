@@ -22,6 +22,7 @@ from typing import Any
 from ..._base import messages, remedies
 from ..._base.errors import StateError, record_missing_library
 from ..._base.formats.names import escape_controls
+from ..._base.formats.serial_numbers import SerialNumber
 from ..._base.remedies import Remedy, offer
 from ..._protocol.issuer_types import CaOptions
 from ..._protocol.revocation_notes import LateRevocations, Notes
@@ -121,8 +122,8 @@ class CrlUpdate:
         self.doubts: list[messages.Message] = []
         self.notices: list[messages.Message] = []
         self.late_revocations: list[LateRevocations] = []
-        self._added_serials: set[str] = set()
-        self._changed_serials: set[str] = set()
+        self._added_serials: set[SerialNumber] = set()
+        self._changed_serials: set[SerialNumber] = set()
         self._imported_number = 0
         self._new_notes_digest = ""
         self._unrecorded: list[x509.Certificate] = []
@@ -182,7 +183,7 @@ class CrlUpdate:
             self._import_earlier_crls(unrecorded, check_mode)
         if notes and notes.get("lacks_vault"):
             self._doubt_notes()
-        self._unrecorded = [item for item in unrecorded if f"{item.serial_number:x}" not in self.revocations]
+        self._unrecorded = [item for item in unrecorded if item.serial_number not in self.revocations]
         if self._unrecorded:  # 4
             self.refusal = noted_revocations.explain(self._records, self._unrecorded, self._params["certificate"])
 
@@ -214,7 +215,7 @@ class CrlUpdate:
             return
         report = LateRevocations(
             key_ids=sorted({revocation.key_id for revocation in revocations if revocation.key_id}),
-            serials=[revocation.serial for revocation in revocations],
+            serials=[str(revocation.serial) for revocation in revocations],
             certificate=self._ca.chain[0].public_bytes(Encoding.PEM).decode(),
             crl=self.crl.read_pem(),
         )
@@ -235,7 +236,7 @@ class CrlUpdate:
         key_ids = {serial: key_id for key_id, serial in self._records.list_issued()}
         for certificate in noted:
             key_id = identity.key_id_of_certificate(certificate.public_bytes(Encoding.DER))
-            key_ids[f"{certificate.serial_number:x}"] = key_id
+            key_ids[SerialNumber(certificate.serial_number)] = key_id
         for path, entries in earlier.revocations.items():
             count = self._merge(replace(entry, key_id=key_ids.get(entry.serial, "")) for entry in entries)
             if count:

@@ -16,6 +16,7 @@ from collections.abc import Collection, Iterable, Sequence
 from ..._base.errors import FormatError, record_missing_library
 from ..._base.formats import times, x509_loading
 from ..._base.formats.names import escape_controls
+from ..._base.formats.serial_numbers import SerialNumber
 from ..._base.fs import safe_directories, safe_files
 from ..._base.messages import Message
 from ..._base.remedies import offer
@@ -33,7 +34,7 @@ _MAX_NAMED = 5
 
 
 def find_unrecorded(
-    ca: CertificateAuthority, records: Records, noted: Iterable[str], recorded: Collection[str]
+    ca: CertificateAuthority, records: Records, noted: Iterable[str], recorded: Collection[SerialNumber]
 ) -> list[x509.Certificate]:
     """Return the CA's unexpired certificates that are noted as revoked, but neither recorded as such nor dismissed.
 
@@ -48,7 +49,7 @@ def find_unrecorded(
         certificate = _parse(text)
         if certificate is None:
             continue
-        serial = f"{certificate.serial_number:x}"
+        serial = SerialNumber(certificate.serial_number)
         if serial in recorded or not _is_revocable(ca, certificate):
             continue
         if not os.path.lexists(_build_path(records, certificate, "dismissed")):
@@ -70,7 +71,8 @@ def explain(records: Records, certificates: Sequence[x509.Certificate], ca_certi
     """Return why no CRL is signed, with the remedies."""
     names = []
     for certificate in certificates[:_MAX_NAMED]:
-        names.append(f"serial {certificate.serial_number:x} ({escape_controls(certificate.subject.rfc4514_string())})")
+        subject = escape_controls(certificate.subject.rfc4514_string())
+        names.append(f"serial {SerialNumber(certificate.serial_number)} ({subject})")
     if len(certificates) > _MAX_NAMED:
         names.append(f"{len(certificates) - _MAX_NAMED} more")
     cause = (
@@ -109,4 +111,4 @@ def _is_revocable(ca: CertificateAuthority, certificate: x509.Certificate) -> bo
 
 
 def _build_path(records: Records, certificate: x509.Certificate, suffix: str) -> str:
-    return os.path.join(records.path, "noted", f"{certificate.serial_number:x}.{suffix}")
+    return os.path.join(records.path, "noted", f"{SerialNumber(certificate.serial_number)}.{suffix}")

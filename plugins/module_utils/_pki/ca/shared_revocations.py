@@ -15,6 +15,7 @@ from collections.abc import Iterable, Mapping
 
 from ..._base import messages
 from ..._base.errors import KeyopsError
+from ..._base.formats.serial_numbers import SerialNumber
 from ..._base.messages import Message
 from ..._protocol.issuer_types import CaOptions
 from . import ca_history
@@ -42,7 +43,7 @@ def list_sources(ca: CertificateAuthority, records: Records, keys: Iterable[Cert
 
 
 def find_missing(
-    records: Records, sources: Iterable[Records], known: Mapping[str, Revocation] | None = None
+    records: Records, sources: Iterable[Records], known: Mapping[SerialNumber, Revocation] | None = None
 ) -> list[Revocation]:
     """Return the revocations in ``sources`` that would change a key's records.
 

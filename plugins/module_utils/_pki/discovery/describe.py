@@ -14,6 +14,7 @@ import hashlib
 import re
 
 from ..._base.errors import FormatError
+from ..._base.formats.serial_numbers import SerialNumber
 from ..._protocol.descriptions import (
     CertificateDescription,
     CommonDescription,
@@ -64,7 +65,7 @@ def describe_certificate(facts: CertificateFacts) -> CertificateDescription:
         **_describe_key_and_fingerprint(facts, parts),
         "subject": _format_distinguished_name(subject),
         "issuer": _format_distinguished_name(issuer),
-        "serial": serial.body[:64].hex(),
+        "serial": str(SerialNumber.decode(serial.body[:64])),
         "signature_algorithm": _read_algorithm_oid(signature_algorithm),
         "not_before": not_before,
         "not_after": not_after,

@@ -20,6 +20,7 @@ from typing import Any
 from ..._base.algorithms import BY_NAME
 from ..._base.errors import AlgorithmError, KeyUnreadable, TokenError, record_missing_library
 from ..._base.formats import x509_loading
+from ..._base.formats.serial_numbers import SerialNumber
 from . import deviations, new_objects, objects, templates, unwrapping
 from .library import describe_import_error, token_errors
 from .objects import TokenObject
@@ -175,8 +176,7 @@ def _build_private_key_attributes(imported: KeyToImport) -> dict[Any, Any]:
 def build_certificate_template(der: bytes, label: str, object_id: bytes) -> dict[Any, Any]:
     """Return the template of a public, unmodifiable certificate object (PKCS#11 section 4.6.3)."""
     certificate = x509_loading.load_certificate(der)
-    serial = certificate.serial_number
-    serial_bytes = serial.to_bytes(serial.bit_length() // 8 + 1, "big")
+    serial_bytes = SerialNumber(certificate.serial_number).encode()
     return {
         Attribute.CLASS: ObjectClass.CERTIFICATE,
         Attribute.CERTIFICATE_TYPE: CertificateType.X_509,

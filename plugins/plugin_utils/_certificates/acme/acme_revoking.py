@@ -19,6 +19,7 @@ from collections.abc import Sequence
 from ....module_utils._base import messages
 from ....module_utils._base.errors import FormatError, KeyopsError, record_missing_library
 from ....module_utils._base.formats import x509_loading
+from ....module_utils._base.formats.serial_numbers import SerialNumber
 from ....module_utils._base.messages import Message
 from ....module_utils._protocol.common import TaskResult
 from ....module_utils._protocol.issuer_types import AcmeSettings
@@ -76,7 +77,7 @@ def _may_be_issued_by_server(account: Account, certificate: x509.Certificate) ->
 def _revoke(account: Account, certificate: x509.Certificate, reason: str) -> Outcome:
     """Ask the server to revoke one certificate; without the reason, and with a warning, if it refuses the reason."""
     server = account.server.url
-    serial = f"serial number {certificate.serial_number:x}"
+    serial = f"serial number {SerialNumber(certificate.serial_number)}"
     url = account.server.directory.get("revokeCert")
     payload = {"certificate": encode_base64url(certificate.public_bytes(Encoding.DER))}
     response = account.post(url, {**payload, "reason": _REASON_CODES[reason]})

@@ -21,6 +21,7 @@ from typing import TypedDict
 from ....module_utils._base import messages
 from ....module_utils._base.errors import FormatError, IssuerUnavailable, KeyopsError, record_missing_library
 from ....module_utils._base.formats import times, x509_loading
+from ....module_utils._base.formats.serial_numbers import SerialNumber
 from ....module_utils._base.messages import Message
 from ....module_utils._protocol.key_rotation import InspectionRow, KeyItem
 from .. import json_objects
@@ -64,8 +65,7 @@ def identify_certificate(certificate: x509.Certificate) -> str | None:
     if not key_identifier:
         return None
 
-    serial = certificate.serial_number
-    serial_bytes = serial.to_bytes(serial.bit_length() // 8 + 1, "big", signed=True)
+    serial_bytes = SerialNumber(certificate.serial_number).encode()
     return f"{encode_base64url(key_identifier)}.{encode_base64url(serial_bytes)}"
 
 

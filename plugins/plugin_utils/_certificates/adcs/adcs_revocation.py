@@ -16,6 +16,7 @@ from collections.abc import Sequence
 from ....module_utils._base import remedies
 from ....module_utils._base.errors import KeyopsError, record_missing_library
 from ....module_utils._base.formats import x509_loading
+from ....module_utils._base.formats.serial_numbers import SerialNumber
 from ....module_utils._pki.keys import certificate_signature
 from ....module_utils._protocol.common import TaskResult
 from .. import revocation_outcomes
@@ -47,7 +48,7 @@ def report_commands(settings: AdcsSettings, certificates: Sequence[str], reason:
     def report(certificate: x509.Certificate) -> Outcome:
         if not any(_has_issued(ca, certificate) for ca in cas):
             return Outcome("unknown")
-        command = f"certutil -revoke {_format_serial(certificate.serial_number)} {_REASON_CODES[reason]}"
+        command = f"certutil -revoke {SerialNumber(certificate.serial_number).format_for_ca()} {_REASON_CODES[reason]}"
         return Outcome("failed", problem=f"on the CA of {settings.url}, run '{command}' and then 'certutil -crl'")
 
     return revocation_outcomes.revoke_each(certificates, report)
@@ -60,9 +61,3 @@ def _fetch_cas(settings: AdcsSettings) -> list[x509.Certificate]:
 
 def _has_issued(ca: x509.Certificate, certificate: x509.Certificate) -> bool:
     return certificate_signature.verify_issuer(certificate, ca) is certificate_signature.Verification.VALID
-
-
-def _format_serial(serial: int) -> str:
-    """Return a serial number as Windows shows it: in whole hexadecimal bytes."""
-    digits = f"{serial:x}"
-    return f"0{digits}" if len(digits) % 2 else digits

@@ -22,6 +22,7 @@ from dataclasses import replace
 from typing import TypeVar
 
 from ....module_utils._base.errors import FormatError
+from ....module_utils._base.formats.serial_numbers import SerialNumber
 from ....module_utils._lifecycle.pkcs12 import pkcs12_keys
 from ....module_utils._pki.keys import certificate_signature, der
 from ....module_utils._pki.usage import certificate_reading, vouched_certificates
@@ -181,5 +182,13 @@ def find_vouched_certificates(hosts: Sequence[HostSurvey]) -> Iterator[Finding]:
                 location=certificate.source,
                 key_id=certificate.key_id,
                 detail=f"it {usage}, and {vouched_certificates.VARIABLE} states that its key never signs",
-                subject=f"{certificate.serial} {certificate.not_after}",
+                subject=f"{_encode_serial(certificate.serial)} {certificate.not_after}",
             )
+
+
+def _encode_serial(text: str | None) -> str | None:
+    """Return a serial number from a host as its DER bytes, from which stored audits have their findings' IDs."""
+    try:
+        return text and SerialNumber.parse(text).encode().hex()
+    except FormatError:  # any text identifies the finding
+        return text

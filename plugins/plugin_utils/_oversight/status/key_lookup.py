@@ -13,6 +13,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from ....module_utils._base.errors import FormatError, ObjectNotFound, record_missing_library
 from ....module_utils._base.formats import paths, times, x509_loading
+from ....module_utils._base.formats.serial_numbers import SerialNumber
 from ....module_utils._pki.disks import locations
 from ....module_utils._pki.statements import event_statement
 from ....module_utils._pki.statements.event_statement import Event
@@ -41,6 +42,7 @@ _MIN_PREFIX_LENGTH = 6
 _EVENTS_PER_BATCH = 200
 #: What may surround pasted hexadecimal digits: openssl's label, separators, and Windows' invisible direction marks.
 _DECORATION = re.compile(r"^[a-z0-9 ]*=|^0x|[\s:\u200e\u200f\u2026.-]")
+_DECIMAL = re.compile("-?[0-9]{1,160}")
 
 
 def find_keys(survey: Survey, text: str, owner: Owner | None = None) -> list[Recoverability]:
@@ -53,6 +55,7 @@ def find_keys(survey: Survey, text: str, owner: Owner | None = None) -> list[Rec
     """
     query = _normalize(text)
     digits = _DECORATION.sub("", query)
+    serials = _read_serials(query)
     matches = []
     all_names: set[str] = set()
     for assessed in survey.keys.values():
@@ -60,7 +63,8 @@ def find_keys(survey: Survey, text: str, owner: Owner | None = None) -> list[Rec
         names = _collect_names(assessed.key, certificates)
         all_names |= names
         has_name = any(_normalize(name) == query for name in names)
-        if has_name or _is_in_history(assessed.key, owner) or _matches_digits(assessed.key, certificates, digits):
+        has_number = _matches_digest(assessed.key, certificates, digits) or _has_serial(certificates, serials)
+        if has_name or has_number or _is_in_history(assessed.key, owner):
             matches.append(assessed)
 
     if not matches:
@@ -118,16 +122,27 @@ def _normalize(text: str) -> str:
     return unicodedata.normalize("NFC", text).casefold().strip()
 
 
-def _matches_digits(key: ArchivedKey, certificates: Sequence[CertificateRow], digits: str) -> bool:
-    """Return whether the digits are a key ID prefix, or a certificate's thumbprint or hexadecimal or decimal serial."""
-    serials = [int(row["serial"], 16) for row in certificates if row["serial"]]
+def _matches_digest(key: ArchivedKey, certificates: Sequence[CertificateRow], digits: str) -> bool:
+    """Return whether the digits are a key ID prefix, or a certificate's thumbprint."""
     if len(digits) >= _MIN_PREFIX_LENGTH and key.key_id.startswith(digits):
         return True
-    if any(digits in (row["sha1"], row["sha256"]) for row in certificates):
-        return True
+    return any(digits in (row["sha1"], row["sha256"]) for row in certificates)
 
-    significant_digits = digits.lstrip("0")
-    return any(significant_digits in (f"{serial:x}", str(serial)) for serial in serials)
+
+def _read_serials(query: str) -> set[SerialNumber]:
+    """Return the serial numbers that a search text may mean. Some CAs show them in decimal."""
+    try:
+        serials = {SerialNumber.parse(query)}
+    except FormatError:
+        return set()
+    if _DECIMAL.fullmatch(query):
+        serials.add(SerialNumber(query))
+    return serials
+
+
+def _has_serial(certificates: Sequence[CertificateRow], serials: set[SerialNumber]) -> bool:
+    own_serials = (SerialNumber.parse(row["serial"]) for row in certificates if row["serial"])
+    return any(serials & serial.list_readings() for serial in own_serials)
 
 
 def describe_certificates(key: ArchivedKey) -> list[CertificateRow]:
@@ -157,7 +172,7 @@ def _describe_certificate(der: bytes) -> CertificateRow:
         "sha1": sha1,
         "sha256": sha256,
         "subject": subject,
-        "serial": f"{certificate.serial_number:x}",
+        "serial": str(SerialNumber(certificate.serial_number)),
         "email": sorted(set(email)),
         "expires": times.format_time(read_not_after(der)),
     }

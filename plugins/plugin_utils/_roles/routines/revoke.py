@@ -10,6 +10,7 @@ import os
 from collections.abc import Mapping, Sequence
 from typing import TypedDict
 
+from ....module_utils._base.formats.serial_numbers import SerialNumber
 from ....module_utils._pki.keys import certificate_parts, pem
 from ....module_utils._protocol.common import TaskResult
 from ....module_utils._protocol.issuer_types import RevocationRow
@@ -138,24 +139,19 @@ def _send_to_tasks(
         if row["state"] != "failed":
             continue
         der = revocation_outcomes.read_leaf(text)
+        serial = SerialNumber.decode(certificate_parts.read(der, tolerant=True).fields[0].body)
         errand = kinds.RunRevocationTasks(
             batch=f"revoke {row['digest']}",
             position=position,
             path=issuer.revoke_path,
             to_revoke={
                 "certificate": pem.write("CERTIFICATE", der).decode(),
-                "serial": _format_serial(der),
+                "serial": serial.format_for_ca(),
                 "reason": offer["reason"],
             },
         )
         tickets.append((row, run.send(errand)))
     return tickets
-
-
-def _format_serial(certificate: bytes) -> str:
-    """Return a DER certificate's serial number as hexadecimal bytes, without the zero that only marks it positive."""
-    serial = certificate_parts.read(certificate, tolerant=True).fields[0].body
-    return (serial.removeprefix(b"\0") or serial).hex()
 
 
 def _apply_answer(row: RevocationRow, failure: Failure | None) -> None:

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import Optional, TypedDict
 
 from ....module_utils._base.formats import paths, times
+from ....module_utils._base.formats.serial_numbers import SerialNumber
 from ....module_utils._protocol.key_services import CrlDates
 from ..vault.contract import Vault
 from . import standing, unexpired_certificates
@@ -124,7 +125,8 @@ def find_affected(
 
 def _find_lacking(entries: Sequence[CrlEntry], ca_id: str, listed: Collection[int]) -> set[str]:
     """Return the CA's identifier if its CRL lacks one of its revocations, and otherwise nothing."""
-    return {ca_id for entry in entries if entry["ca_id"] == ca_id and int(entry["serial"], 16) not in listed}
+    revoked = {SerialNumber.parse(entry["serial"]) for entry in entries if entry["ca_id"] == ca_id}
+    return set() if revoked.issubset(listed) else {ca_id}
 
 
 def read_crl_times(vault: Vault, entries: Sequence[CrlEntry]) -> dict[str, str]:

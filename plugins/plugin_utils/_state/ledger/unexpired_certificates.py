@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 
 from ....module_utils._base.errors import FormatError
 from ....module_utils._base.formats import canonical, times
+from ....module_utils._base.formats.serial_numbers import SerialNumber
 from ....module_utils._pki.discovery import describe
 from ....module_utils._pki.usage import certificate_reading
 from ....module_utils._protocol.descriptions import CertificateDescription
@@ -28,6 +29,11 @@ class Certificate:
     key_id: str
     der: bytes = field(repr=False)
     description: CertificateDescription = field(repr=False)
+
+    @property
+    def serial(self) -> SerialNumber:
+        """The serial number."""
+        return SerialNumber.parse(self.description["serial"])
 
     @property
     def summary(self) -> str:

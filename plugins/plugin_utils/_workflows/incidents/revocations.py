@@ -11,8 +11,10 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ....module_utils._base import remedies
-from ....module_utils._base.errors import OptionError
+from ....module_utils._base.errors import FormatError, OptionError
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.formats.serial_numbers import SerialNumber
+from ....module_utils._base.masking import quote_value
 from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.keys import pem
 from ..._custody.recoverability.survey import Survey
@@ -162,8 +164,7 @@ def group_by_status(
     Raises:
         OptionError: None of the certificates has one of the operator's serial numbers.
     """
-    serials = {_normalize_serial(text) for text in manual_serials if not text.startswith(unwanted_requests.PREFIX)}
-    _require_known_serials(serials, certificates)  # 1
+    serials = _resolve_serials(manual_serials, certificates)  # 1
 
     digests = (certificate.digest for certificate in certificates)
     recorded = certificate_standing.find_revoked_in_incidents(vault, digests)  # 2
@@ -174,7 +175,7 @@ def group_by_status(
     for certificate in certificates:  # 3
         evidence = _Evidence(
             outcome=outcomes_by_digest.get(certificate.digest, {}),
-            is_revoked_by_hand=_normalize_serial(certificate.description["serial"]) in serials,
+            is_revoked_by_hand=certificate.serial in serials,
             is_recorded=certificate.digest in recorded,
             is_noted=certificate.digest in noted,
             is_in_use=certificate.key_id in keys_in_use,
@@ -188,16 +189,38 @@ def group_by_status(
     return status
 
 
-def _require_known_serials(serials: set[str], certificates: Iterable[Certificate]) -> None:
-    """Raise OptionError if one of these normalized serial numbers belongs to none of the certificates."""
-    known_serials = {_normalize_serial(certificate.description["serial"]) for certificate in certificates}
-    unknown_serials = serials - known_serials
-    if unknown_serials:
-        serial = min(unknown_serials)
+def _resolve_serials(texts: Iterable[str], certificates: Iterable[Certificate]) -> set[SerialNumber]:
+    """Return the serial numbers that the operator means. Raise OptionError if one belongs to no certificate."""
+    known = _index_serials(certificates)
+    given = {serial for serial in map(_parse_serial, texts) if serial is not None}
+    if unknown := given - known.keys():
         raise OptionError(
-            f"revoked_by_hand: no valid certificate of these keys has the serial number {serial}",
+            f"revoked_by_hand: no valid certificate of these keys has the serial number {min(unknown)}",
             offer("Correct it, or omit it if the certificate has expired", "correct"),
         )
+    return {known[serial] for serial in given}
+
+
+def _index_serials(certificates: Iterable[Certificate]) -> dict[SerialNumber, SerialNumber]:
+    """Return the certificates' serial numbers by each of their readings. An exact number takes precedence."""
+    exact = {certificate.serial: certificate.serial for certificate in certificates}
+    index: dict[SerialNumber, SerialNumber] = {}
+    for serial in exact:
+        index.update(dict.fromkeys(serial.list_readings(), serial))
+    return index | exact
+
+
+def _parse_serial(text: str) -> SerialNumber | None:
+    """Parse an entry of ``revoked_by_hand``. Return None for a request's reference; raise OptionError if invalid."""
+    if text.startswith(unwanted_requests.PREFIX):
+        return None
+    try:
+        return SerialNumber.parse(text)
+    except FormatError as error:
+        raise OptionError(
+            f"revoked_by_hand: {quote_value(text)} is not a valid serial number",
+            offer("Give its hexadecimal digits, as openssl x509 -noout -serial prints them", "correct"),
+        ) from error
 
 
 def _add_certificate(status: RevocationStatus, certificate: Certificate, evidence: _Evidence) -> None:
@@ -282,12 +305,6 @@ def record(vault: Vault, certificates: Iterable[Certificate], status: Revocation
 
 def drop_other_serials(serials: Iterable[str], others: Iterable[str], certificates: Iterable[Certificate]) -> list[str]:
     """Return the serial numbers without those in ``others`` that belong to none of these certificates."""
-    dropped = {_normalize_serial(text) for text in others if not text.startswith(unwanted_requests.PREFIX)}
-    dropped -= {_normalize_serial(certificate.description["serial"]) for certificate in certificates}
-    return [serial for serial in serials if _normalize_serial(serial) not in dropped]
-
-
-def _normalize_serial(serial: str) -> str:
-    """Return a hexadecimal serial number in lower case, without separators, ``0x`` and leading zeros."""
-    digits = serial.lower().replace(":", "").replace(" ", "")
-    return digits.removeprefix("0x").lstrip("0")
+    dropped = {serial for serial in map(_parse_serial, others) if serial is not None}
+    dropped -= _index_serials(certificates).keys()
+    return [text for text in serials if _parse_serial(text) not in dropped]

@@ -44,7 +44,7 @@ def record(host: ManagedHost, settings: Settings, people: People) -> People:
     for certificate in unexpired_certificates.read(
         host.required_vault, records.read_valid(host.required_vault, key_ids), key_ids
     ):
-        serial = str(certificate.description["serial"]).lstrip("0")
+        serial = str(certificate.serial)
         if certificate.digest == digests[certificate.key_id] and (serial, certificate.key_id) in revoked:
             found.add(certificate.key_id)
     if not host.check_mode:

@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 
 from ...._base.errors import DataError, DataNotOpened, KeyopsError, NoKeyForData, TokenError
 from ...._base.formats.names import join_first
+from ...._base.formats.serial_numbers import SerialNumber
 from . import content_ciphers
 from .ber_walk import Buffer
 from .decryptor import Decryptor, EncryptedKey, RecipientId
@@ -233,6 +234,5 @@ def build_no_key_error(encrypted_keys: Sequence[EncryptedKey], unsupported_recip
 def _describe_recipient(recipient: RecipientId) -> str:
     """Return a recipient's serial number or key identifier as text for an error message."""
     if recipient.serial:
-        serial = recipient.serial.hex().lstrip("0") or "0"
-        return f"serial number {serial}"
+        return f"serial number {SerialNumber.decode(recipient.serial)}"
     return f"key identifier {recipient.key_identifier.hex()}"

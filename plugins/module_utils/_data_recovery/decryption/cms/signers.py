@@ -17,6 +17,7 @@ from typing import Any
 from ...._base.algorithms import MLDSA, find_signature_scheme
 from ...._base.errors import DataError, DataUnsupported, FormatError, record_missing_library
 from ...._base.formats import x509_loading
+from ...._base.formats.serial_numbers import SerialNumber
 from ...._pki.keys import der
 from . import ber_walk, opaque_content, recipients
 from .ber_walk import Buffer
@@ -86,7 +87,8 @@ def _identifies_certificate(signer_id: der.Element, certificate: x509.Certificat
     """Return whether a SignerIdentifier names this certificate, by issuer and serial number or by key identifier."""
     if signer_id.tag == der.SEQUENCE:
         issuer, serial = signer_id.children()
-        return bool(serial.integer() == certificate.serial_number and issuer.whole == certificate.issuer.public_bytes())
+        number = SerialNumber.decode(serial.expect(der.INTEGER).body)
+        return bool(number == certificate.serial_number and issuer.whole == certificate.issuer.public_bytes())
 
     try:
         extension = certificate.extensions.get_extension_for_class(x509.SubjectKeyIdentifier)

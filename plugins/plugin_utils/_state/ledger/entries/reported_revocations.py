@@ -18,6 +18,7 @@ from collections.abc import Collection, Iterable
 from .....module_utils._base import messages
 from .....module_utils._base.errors import VaultError
 from .....module_utils._base.formats import canonical, paths, times
+from .....module_utils._base.formats.serial_numbers import SerialNumber
 from .....module_utils._base.messages import Message
 from .....module_utils._pki.keys import certificate_parts
 from .....module_utils._protocol.issuer_types import RevocationRow
@@ -94,7 +95,7 @@ def _find_related(vault: Vault, revoked: Collection[key_notes.KnownCertificate],
 
 def _read_serial_and_issuer(certificate: bytes) -> tuple[str, bytes]:
     serial, _algorithm, issuer, *_rest = certificate_parts.read(certificate, tolerant=True).fields
-    return serial.body.hex().lstrip("0"), issuer.whole
+    return str(SerialNumber.decode(serial.body)), issuer.whole
 
 
 def update_withheld(vault: Vault, withheld: Collection[str], confirmed: Collection[str]) -> None:

@@ -9,6 +9,7 @@ from issuers.authorities import authority, create_csr, signed_by_openssl
 from plays.story import openssl
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats.serial_numbers import SerialNumber
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca.ca_records import Records, Revocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import known_revocations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.certificate_standing import RevocationCause
@@ -28,7 +29,8 @@ def test_only_a_random_serial_number_identifies_a_revoked_certificate(tmp_path):
     records = Records(None, str(ca.certificate), "0" * 64)
     with records.locked():
         records.add_revocations(
-            Revocation(serial, "", "superseded", "2030-01-01T00:00:00Z") for serial in (RANDOM_SERIAL, "2")
+            Revocation(SerialNumber.parse(serial), "", "superseded", "2030-01-01T00:00:00Z")
+            for serial in (RANDOM_SERIAL, "2")
         )
 
     assert known_revocations.find(leaves, dict.fromkeys(leaves, records), None) == {"revoked": RevocationCause.OWN}

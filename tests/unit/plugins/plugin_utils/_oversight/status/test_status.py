@@ -245,6 +245,20 @@ def test_a_key_is_found_by_what_people_know_of_it(firm):
     assert len(firm.read_status(find="owner")["results"]) == 2
 
 
+@pytest.mark.filterwarnings("ignore:Parsed a (negative )?serial number")
+@pytest.mark.parametrize(
+    ("serial", "texts"), [("-0x1234", ["-1234", "serial=-1234", "ed cc", "-4660"]), ("0", ["0", "serial=00"])]
+)
+def test_a_key_is_found_by_a_serial_number_that_is_not_positive(firm, serial, texts):
+    key, certificate = (firm.directory / "mail1" / name for name in ("mail.key", "mail.pem"))
+    options = ["-addext", "keyUsage=keyAgreement", "-addext", "basicConstraints=CA:FALSE", "-set_serial", serial]
+    story.openssl("req", "-x509", "-key", key, "-out", certificate, "-subj", "/CN=Alice", *options)
+    key_id = firm.archive("mail1")
+    for text in texts:
+        (row,) = firm.read_status(find=text)["results"]
+        assert row["key_id"] == key_id and row["certificates"][0]["serial"] == texts[0]
+
+
 def test_a_renamed_host_has_its_keys_after_it_has_archived(firm):
     firm.controller.hosts = ["mx1"]
     assert read_row(firm)["without_host"]
