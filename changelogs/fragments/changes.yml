@@ -8,7 +8,7 @@ minor_changes:
   - >-
     Performance - a run costs the controller less CPU time, fewer tasks and fewer requests to the vault server. An SSH or local host with the controller's
     version of Python gets the modules as bytecode, which saves it about a third of its CPU time. A host's time grows with the number of its key files,
-    instead of with its square, and a rotation on a token no longer reads all objects again for each key.
+    instead of with its square, and a rotation on a token no longer reads all objects again for each key. ``validate`` takes half the time for each host.
   - >-
     Python 3.15 is supported on controllers and hosts.
   - >-

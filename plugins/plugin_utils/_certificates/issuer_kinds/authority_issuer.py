@@ -14,6 +14,7 @@ import datetime
 import json
 import os
 from collections.abc import Collection, Sequence
+from functools import lru_cache
 from typing import ClassVar
 
 from ....module_utils._base import messages, option_specs
@@ -86,8 +87,7 @@ class AuthorityIssuer(Issuer):
         path = os.path.expanduser(str(self.settings["certificate"]))
         try:
             content = safe_files.read_file(path, follow_links=True)
-            ca_certificate = certificate_reading.parse(content, path)[0]
-            return f"authority {ca_certificate.key_id[:16]}"
+            return f"authority {_read_key_id(content, path)[:16]}"
         except KeyopsError:  # signed_certificates reports it when there is something to sign
             return ""
 
@@ -231,3 +231,9 @@ class AuthorityIssuer(Issuer):
         if self.needs_crl_task():
             return []
         return authority_crls.renew(self.settings, context)
+
+
+@lru_cache(maxsize=16)
+def _read_key_id(content: bytes, path: str) -> str:
+    """Return the key ID in a CA's certificate file. Every item that the CA certifies asks for it."""
+    return certificate_reading.parse(content, path)[0].key_id

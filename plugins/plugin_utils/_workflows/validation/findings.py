@@ -7,10 +7,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from typing import TypeVar
+from typing import Any, TypeVar, cast
 
 from ....module_utils._base import messages
 from ....module_utils._base.errors import KeyopsError
@@ -21,6 +21,7 @@ from ..._messages.catalogue import entries
 from ..._messages.catalogue.entry import Kind
 
 FoundT = TypeVar("FoundT", str, Message)
+_Result = TypeVar("_Result")
 
 _MAX_LISTED_HOSTS = 3
 _PIN_IN_URI = re.compile(r"pin-value=[^&;\s]*", re.IGNORECASE)
@@ -60,6 +61,21 @@ class Findings:
         self.mistakes += other.mistakes
         self.advice += other.advice
         self.unchecked += other.unchecked
+
+
+class RunOnce:
+    """A function that runs a check once for each distinct input. Callers share the result, so do not change it."""
+
+    def __init__(self) -> None:
+        """Start without results."""
+        self._results: dict[tuple[object, str], Any] = {}
+
+    def __call__(self, check: Callable[..., _Result], *arguments: object) -> _Result:
+        """Return the result of ``check`` for these arguments."""
+        identity = (check, repr(arguments))
+        if identity not in self._results:
+            self._results[identity] = check(*arguments)
+        return cast(_Result, self._results[identity])
 
 
 def format_lines(texts_by_host: Mapping[str, Iterable[str]]) -> list[str]:

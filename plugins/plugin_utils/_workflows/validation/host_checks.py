@@ -7,9 +7,9 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from ....module_utils._base import option_specs
 from ....module_utils._base.algorithms import NONSIGNING
@@ -27,7 +27,7 @@ from ..._lifecycle.declaration import required_archives
 from ..._lifecycle.operations import archiving, hsm_sharers
 from ..._policy import policy_enforcement, policy_loading
 from . import item_checks, people_checks
-from .findings import Findings
+from .findings import Findings, RunOnce
 from .public_values import PublicValues, find_gaps, has_gaps, is_gap
 
 #: These variables have only public data, so their templates may read files.
@@ -54,8 +54,6 @@ _OTHER_VARIABLES = (
     people_checks.PROFILE,
     people_checks.PLAINTEXT_PAGES,
 )
-
-_Result = TypeVar("_Result")
 
 
 @dataclass(repr=False)
@@ -95,7 +93,7 @@ class HostChecks:
         self._without_lookups = PublicValues(templar, task_variables)
         self._playbook_dir = str(task_variables.get("playbook_dir", ""))
         self._host_names = tuple(task_variables.get("groups", {}).get("all", ()))
-        self._results: dict[tuple[object, str], Any] = {}
+        self._run_once = RunOnce()
 
     def check(self, name: str, variables: Mapping[str, Any]) -> CheckedHost:
         """Evaluate and check a host's variables."""
@@ -152,12 +150,6 @@ class HostChecks:
             findings.mistakes.append(str(error))
         return []
 
-    def _run_once(self, check: Callable[..., _Result], *arguments: object) -> _Result:
-        identity = (check, repr(arguments))
-        if identity not in self._results:
-            self._results[identity] = check(*arguments)
-        return cast(_Result, self._results[identity])
-
     def _check_items(self, host: CheckedHost, policy: object) -> None:
         keys = host.values["keyops_keys"]
         if keys is None or is_gap(keys):
@@ -167,14 +159,15 @@ class HostChecks:
         with host.findings.collect("keyops_keys"):
             declarations.require_list(keys)
             for item in keys:
-                checked = self._run_once(
-                    item_checks.check, item, host.values["keyops_issuer"], policy, self._playbook_dir
-                )
+                checked = self._run_once(self._check_item, item, host.values["keyops_issuer"], policy)
                 host.findings.extend(checked.findings)
                 if checked.declaration:
                     host.declarations.append(checked.declaration)
                 for module, items in checked.items.items():
                     host.items[module] += items
+
+    def _check_item(self, item: Mapping[str, Any], issuer: object, policy: object) -> item_checks.CheckedItem:
+        return item_checks.check(item, issuer, policy, self._playbook_dir, self._run_once)
 
     def _check_people(self, host: CheckedHost, policy: object) -> None:
         values = host.values
@@ -223,6 +216,8 @@ def _report_gaps(host: CheckedHost) -> set[str]:
     refused = ("invalid", "undefined") if is_strict else ("invalid",)
     incomplete = set()
     for variable, value in host.values.items():
+        if not has_gaps(value):
+            continue
         for gap in find_gaps(value, variable):
             messages = host.findings.mistakes if gap.kind in refused else host.findings.unchecked
             messages.append(f"{gap.path}: {gap.reason}")

@@ -25,7 +25,7 @@ from ..._items.declarations import Declaration
 from ..._lifecycle.declaration import declared_keys, module_items
 from ..._lifecycle.provisioning import first_certificates, item_mistakes
 from ..._policy import policy_enforcement
-from .findings import Findings
+from .findings import Findings, RunOnce
 from .public_values import has_gaps, is_gap
 
 
@@ -43,15 +43,19 @@ class CheckedItem:
     items: ItemsByModule = field(default_factory=dict)
 
 
-def check(written: Mapping[str, Any], default_issuer: object, policy: object, playbook_dir: str) -> CheckedItem:
+def check(
+    written: Mapping[str, Any], default_issuer: object, policy: object, playbook_dir: str, run_once: RunOnce
+) -> CheckedItem:
     """Check an evaluated item. ``policy`` is valid, or None."""
     findings = Findings()
     options = _mark_unknown_names(written)
     label = "keyops_keys" if has_gaps(options.get("key")) else _label(options.get("key"))
     issuer = options.get("issuer", default_issuer)
-    skips_issuer = has_gaps(issuer) or (issuer and not _is_valid_issuer(options, issuer, label, findings))
+    declaration = Declaration(options)
+    skips_issuer = has_gaps(issuer) or (issuer and not _is_valid_issuer(declaration, issuer, label, findings))
     if skips_issuer:
-        options["issuer"] = False  # the rest of the item can still be checked
+        options = {**options, "issuer": False}  # the rest of the item can still be checked
+        declaration = Declaration(options)
 
     known = {name: value for name, value in options.items() if name != "request" or not is_gap(value)}
     has_valid_names = False
@@ -63,7 +67,6 @@ def check(written: Mapping[str, Any], default_issuer: object, policy: object, pl
     if has_gaps(options) or not has_valid_names:
         return CheckedItem(findings)
 
-    declaration = Declaration(options)
     if skips_issuer and declaration.request.get("path"):
         with findings.collect(label):  # any issuer would give it this certificate, which ``verify`` needs
             certificate = declaration.choose_certificate_path()
@@ -72,8 +75,10 @@ def check(written: Mapping[str, Any], default_issuer: object, policy: object, pl
     for item in items["private_key"]:
         _check_generation(item, policy, label, findings)
     for item in items["key_certificate"]:
-        with findings.collect(label):
-            registry.load(item["issuer"]).check_settings(CheckContext(item["usage"], policy, playbook_dir))
+        of_issuer = run_once(_check_issuer_settings, item["issuer"], item["usage"], policy, playbook_dir)
+        findings.advice += of_issuer.advice
+        for mistake in of_issuer.mistakes:
+            findings.add_mistake(label, mistake)
     with findings.collect(label):
         errors = item_mistakes.find(items, policy)
         unsupported = first_certificates.find_unsupported_keys(items["key_certificate"], items)
@@ -105,14 +110,22 @@ def _mark_unknown_names(written: Mapping[str, Any]) -> dict[str, Any]:
     return options
 
 
-def _is_valid_issuer(options: Mapping[str, Any], issuer: object, label: str, findings: Findings) -> bool:
+def _is_valid_issuer(item: Declaration, issuer: object, label: str, findings: Findings) -> bool:
     """Record a mistake in an issuer that the item uses, and return whether there is none."""
-    if has_gaps(options) or Declaration(options).mistake:
+    if has_gaps(item.written) or item.mistake:
         return True
     earlier = len(findings.mistakes)
     with findings.collect(label):
-        issuers.get_issuer(Declaration(options), None if "issuer" in options else issuer)
+        issuers.get_issuer(item, None if "issuer" in item.written else issuer)
     return len(findings.mistakes) == earlier
+
+
+def _check_issuer_settings(issuer: object, usage: str, policy: object, playbook_dir: str) -> Findings:
+    """Check the settings that many items share. The mistakes do not name an item yet."""
+    findings = Findings()
+    with findings.collect(""):
+        registry.load(issuer).check_settings(CheckContext(usage, policy, playbook_dir))
+    return findings
 
 
 def _read_items(declaration: Declaration, issuer: object, label: str, findings: Findings) -> ItemsByModule:

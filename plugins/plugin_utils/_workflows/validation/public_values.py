@@ -28,6 +28,7 @@ from ....module_utils._base.errors import OptionError
 from ....module_utils._base.masking import format_option_name
 from ..._ansible.variable_scope import VariableScope
 from ..._ansible.written_values import SECRET_OPTION
+from . import text_templates
 
 _SECRET_PLACEHOLDER = "keyops-unevaluated-secret"  # noqa: S105
 _GAP = re.compile("\ue000(unknown|undefined|invalid) (.*?)\ue001", re.DOTALL)
@@ -74,7 +75,11 @@ def find_gaps(value: object, path: str = "") -> Iterator[Gap]:
 
 def has_gaps(value: object) -> bool:
     """Return whether any part of a value was not evaluated."""
-    return any(find_gaps(value))
+    if isinstance(value, str):
+        return _GAP.search(value) is not None
+    if isinstance(value, Mapping):
+        return any(map(has_gaps, value.values()))
+    return isinstance(value, list) and any(map(has_gaps, value))
 
 
 def is_gap(value: object) -> bool:
@@ -109,14 +114,14 @@ class PublicValues:
             for name, member in value.items():
                 is_withheld = SECRET_OPTION.fullmatch(str(name)) and _may_fetch_secret(member, variables)
                 members[name] = _SECRET_PLACEHOLDER if is_withheld else self._evaluate(member, variables, pending)
-            return {name: member for name, member in members.items() if member is not _OMITTED}
+            return {_drop_origin(name): member for name, member in members.items() if member is not _OMITTED}
         if isinstance(value, (list, tuple)):
             items = [self._evaluate(item, variables, pending) for item in value]
             return [item for item in items if item is not _OMITTED]
         if isinstance(value, str) and self._scope.is_template(value):
             return self._evaluate_template(value, variables, pending)
         if value is None or isinstance(value, (str, int, float, datetime.date)):
-            return value
+            return _drop_origin(value)
         return _mark("unknown", "it is encrypted with Ansible Vault")
 
     def _evaluate_template(self, text: str, variables: Mapping[str, Any], pending: tuple[str, ...]) -> object:
@@ -148,9 +153,8 @@ class PublicValues:
             return gaps[0] if is_reference else _mark("unknown", next(find_gaps(gaps)).reason)
 
         inner_gap = next(find_gaps(inputs), None)
-        scope = VariableScope(self._templar, {**self._shared, **inputs})
         try:
-            result = scope.evaluate({"value": text}, "").get("value", _OMITTED)
+            result = text_templates.render(text, inputs) or self._render_with_ansible(text, inputs)
         except OptionError as error:
             if inner_gap:
                 return _mark("unknown", inner_gap.reason)
@@ -160,6 +164,18 @@ class PublicValues:
         if isinstance(result, str) and _SECRET_PLACEHOLDER in result:
             return _mark("unknown", "it contains a secret")
         return result
+
+    def _render_with_ansible(self, text: str, inputs: Mapping[str, object]) -> object:
+        scope = VariableScope(self._templar, {**self._shared, **inputs})
+        return scope.evaluate({"value": text}, "").get("value", _OMITTED)
+
+
+def _drop_origin(value: object) -> object:
+    """Return a text without Ansible's note of where it was written, which each validation of options would copy.
+
+    A text with a brace stays as it is, because its class may mark it as ``!unsafe``.
+    """
+    return str.__str__(value) if isinstance(value, str) and "{" not in value else value
 
 
 def _mark(kind: Literal["unknown", "undefined", "invalid"], reason: str) -> str:
