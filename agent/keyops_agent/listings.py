@@ -12,6 +12,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats.names import join_first
+
 _MAX_SHOWN_ENTRIES = 4
 _MAX_LINE_LENGTH = 1000
 
@@ -54,10 +56,8 @@ def summarize(lines: Iterable[Line]) -> Summary:
             texts.append(line)
         elif line.entries:
             entries = _sort_entries(line)
-            shown = ", ".join(entries[:_MAX_SHOWN_ENTRIES])
-            omitted = len(entries) - _MAX_SHOWN_ENTRIES
-            if omitted > 0:
-                shown += f" and {omitted} more"
+            shown = join_first(entries, _MAX_SHOWN_ENTRIES)
+            if len(entries) > _MAX_SHOWN_ENTRIES:
                 is_cut = True
             texts.append(f"{line.lead} {shown}{line.end}")
 

@@ -22,6 +22,7 @@ from typing import cast
 
 from .._base import algorithms
 from .._base.errors import AlgorithmError, ArchiveRefusal, KeyopsError, KeyUnreadable, OptionError, WrongPassphrase
+from .._base.formats.names import join_first
 from .._base.messages import Message
 from .._lifecycle.generation import key_file_warnings
 from .._lifecycle.inspection import host_search, proposed_usage
@@ -517,8 +518,5 @@ def _remove_shared_chains(proposals: Sequence[_Proposal]) -> None:
 
 def _join_truncated(paths: Sequence[str], unlisted_count: int = 0) -> str:
     """Join the first few paths for a message, and state how many more there are, including ``unlisted_count``."""
-    text = ", ".join(untrusted_files.format_path(path) for path in paths[:_MAX_LISTED_PATHS])
-    omitted = unlisted_count + len(paths[_MAX_LISTED_PATHS:])
-    if omitted:
-        text += f" and {omitted} more"
-    return text
+    names = [untrusted_files.format_path(path) for path in paths]
+    return join_first(names, _MAX_LISTED_PATHS, total=len(paths) + unlisted_count)

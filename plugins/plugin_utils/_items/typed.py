@@ -19,6 +19,7 @@ from typing import Any
 
 from ...module_utils._base import messages, option_specs
 from ...module_utils._base.errors import OptionError
+from ...module_utils._base.formats.names import join_first
 from ...module_utils._base.messages import Message
 from ...module_utils._protocol.common import ArgumentSpec
 
@@ -50,8 +51,7 @@ def read(spec: ArgumentSpec, options: Mapping[str, Any]) -> tuple[dict[str, Any]
         options = _read_suboptions(spec, options, "", found)
     mistakes = list(dict.fromkeys(found))
     if mistakes:
-        more = f"; and {len(mistakes) - _MAX_REPORTED_ERRORS} more" if len(mistakes) > _MAX_REPORTED_ERRORS else ""
-        raise OptionError("; ".join(mistakes[:_MAX_REPORTED_ERRORS]) + more)
+        raise OptionError(join_first(mistakes, _MAX_REPORTED_ERRORS, "; "))
     return options, list(dict.fromkeys(collector.reported))
 
 

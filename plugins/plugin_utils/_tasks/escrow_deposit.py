@@ -328,10 +328,7 @@ def _copy_keys(source: Vault, deposit: Vault, keys: Sequence[ArchivedKey], group
         intact -= key.missing
     lost = sorted(_collect_required_paths(group_revisions, group, statements) - intact)
     if lost:
-        raise VaultError(
-            f"the vault lacks {lost[0]} and {len(lost) - 1} more object(s), so the deposit would be incomplete; run "
-            "the audit"
-        )
+        raise VaultError(f"the vault lacks {join_first(lost, 1)}, so the deposit would be incomplete; run the audit")
 
     # Store the records last, because a record without its sealed key and shares is not an archive.
     deposit.create({path: content for path, content in objects.items() if not path.startswith(paths.RECORDS)})

@@ -10,6 +10,7 @@ from dataclasses import asdict
 
 from ...module_utils._base.errors import EventLogError, FormatError, OptionError
 from ...module_utils._base.formats.canonical import check_digest
+from ...module_utils._base.formats.names import join_first
 from ...module_utils._custody.sealing.agent_certificate import read_certificates
 from ...module_utils._pki.statements.codec import Head
 from ...module_utils._pki.statements.event_statement import Event
@@ -48,10 +49,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     }
 
     if new_problems and task.params["fail_on_problems"]:
-        summary = "; ".join(problem["text"] for problem in new_problems[:_MAX_PROBLEMS_IN_MESSAGE])
-        omitted = len(new_problems) - _MAX_PROBLEMS_IN_MESSAGE
-        if omitted > 0:
-            summary += f"; and {omitted} more"
+        summary = join_first([problem["text"] for problem in new_problems], _MAX_PROBLEMS_IN_MESSAGE, "; ")
         result.update(failed=True, error_class=EventLogError.__name__, msg=f"The log does not verify: {summary}")
     return result
 

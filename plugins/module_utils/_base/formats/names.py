@@ -46,9 +46,29 @@ def escape_bytes(text: str) -> str:
     return _UNDECODED_BYTE.sub(lambda match: f"\\x{ord(match[0]) & 0xFF:02x}", text)
 
 
-def join_first(names: Sequence[str], limit: int, separator: str = ", ") -> str:
-    """Join at most ``limit`` names for a message, followed by the number of the others."""
-    text = separator.join(names[:limit])
-    if len(names) > limit:
-        text += f" and {len(names) - limit} more"
-    return text
+def join_first(names: Sequence[str], limit: int, separator: str = ", ", total: int | None = None) -> str:
+    """Join at most ``limit`` names for a message, followed by the number of the others.
+
+    Args:
+        separator: Any other than a comma separates whole statements, and so also precedes the number.
+        total: How many there are, if ``names`` does not have them all.
+    """
+    parts = list_first(names, limit, total=total)
+    shown = min(len(names), limit)
+    if separator == ", ":
+        return " ".join([separator.join(parts[:shown]), *parts[shown:]])
+    return separator.join(parts)
+
+
+def list_first(lines: Sequence[str], limit: int, ending: str = "", total: int | None = None) -> list[str]:
+    """Return at most ``limit`` lines, followed by one with the number of the others.
+
+    Args:
+        ending: The text after "and 3 more".
+        total: How many there are, if ``lines`` does not have them all.
+    """
+    shown = list(lines[:limit])
+    omitted = (len(lines) if total is None else total) - len(shown)
+    if omitted > 0:
+        shown.append(f"and {omitted} more{ending}")
+    return shown

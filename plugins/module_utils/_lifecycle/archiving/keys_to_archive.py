@@ -79,9 +79,8 @@ def _join_unreadable(errors: list[KeyopsError], total: int) -> KeyopsError:
     if len(errors) == 1:
         return errors[0]
     named = errors[:_MAX_REPORTED_FILES]
-    message = f"{len(errors)} of {total} keys cannot be read: {'; '.join(map(str, named))}"
-    if len(errors) > len(named):
-        message += f"; and {len(errors) - len(named)} more"
+    listed = join_first([str(error) for error in errors], _MAX_REPORTED_FILES, "; ")
+    message = f"{len(errors)} of {total} keys cannot be read: {listed}"
     steps = Remedy(steps=tuple(remedies.list_steps(error.remedy for error in named)))
     for error_class in (WrongPassphrase, AlgorithmUnavailable):
         if all(isinstance(error, error_class) for error in errors):

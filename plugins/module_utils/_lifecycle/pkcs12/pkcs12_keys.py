@@ -15,6 +15,7 @@ import re
 from dataclasses import dataclass, field, replace
 
 from ..._base.errors import FormatError, KeyUnreadable, WrongPassphrase
+from ..._base.formats.names import join_first
 from ..._base.model import PrivateKey
 from ..._pki.keys import file as key_file
 from ..._pki.keys import reference
@@ -79,9 +80,7 @@ class Bundle:
 
         problem = f"{len(matches)} of them match {name!r}" if name else "one must be selected"
         references = [f"{path}#{self._choose_selector(key_id)} (key {key_id[:16]}...)" for key_id in self.keys]
-        listed = ", ".join(references[:_MAX_LISTED_KEYS])
-        if len(references) > _MAX_LISTED_KEYS:
-            listed += f", and {len(references) - _MAX_LISTED_KEYS} more"
+        listed = join_first(references, _MAX_LISTED_KEYS)
         raise KeyUnreadable(
             f"the PKCS#12 file holds {len(self.keys)} private keys, and {problem}. Set key to one of: {listed}"
         )

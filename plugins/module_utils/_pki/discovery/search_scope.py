@@ -10,6 +10,7 @@ import re
 from collections.abc import Callable, Iterable
 
 from ..._base.errors import OptionError
+from ..._base.formats.names import list_first
 from . import mounts
 
 _MAX_PROBLEMS = 100
@@ -57,10 +58,8 @@ class Problems:
 
     def list_messages(self) -> tuple[str, ...]:
         """Return the stored messages, followed by one that counts the omitted messages, if there are any."""
-        messages = list(self._messages)
-        if self._omitted:
-            messages.append(f"and {self._omitted} more were not looked at")
-        return tuple(messages)
+        total = len(self._messages) + self._omitted
+        return tuple(list_first(list(self._messages), _MAX_PROBLEMS, " were not looked at", total))
 
 
 class Exclusions:

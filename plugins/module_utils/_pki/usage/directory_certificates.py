@@ -23,6 +23,7 @@ from typing import Any
 
 from ..._base import predictions
 from ..._base.errors import FormatError, OptionError
+from ..._base.formats.names import list_first
 from . import certificate_reading, directory_walk, embedded
 from .key_evidence import REPAIR_REMEDY, RUN_AS_ROOT_REMEDY, CertificateFacts, UnreadableEvidence
 from .untrusted_files import format_path
@@ -176,7 +177,8 @@ class _Collector:
         certificates = sorted(self._certificates, key=lambda facts: facts.source)
         problems = list(dict.fromkeys(self._problems))
         obstacles = sorted(dict.fromkeys(self._unreadable), key=lambda obstacle: obstacle.text)
-        return Findings(tuple(certificates), _truncate_problems(problems), tuple(obstacles))
+        listed = list_first(problems, _MAX_PROBLEMS, " were not looked at")
+        return Findings(tuple(certificates), tuple(listed), tuple(obstacles))
 
     def search_file(self, file: directory_walk.File) -> None:
         """Collect the certificates and CSRs in one file, and report its unreadable parts."""
@@ -294,14 +296,6 @@ def _parse_certificates(
             yield certificate_reading.read_tolerantly(piece, source)
         except FormatError as error:
             problems.append(f"{source}: not looked at, invalid certificate or CSR: {error}")
-
-
-def _truncate_problems(problems: list[str]) -> tuple[str, ...]:
-    """Return the first ``_MAX_PROBLEMS`` messages, followed by a count of the rest if there are more."""
-    more = len(problems) - _MAX_PROBLEMS
-    if more <= 0:
-        return tuple(problems)
-    return (*problems[:_MAX_PROBLEMS], f"and {more} more were not looked at")
 
 
 def _tolerate_missing_directory(directory: str) -> bool:

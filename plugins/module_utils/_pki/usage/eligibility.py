@@ -71,6 +71,7 @@ from ..._base.errors import (
     UsageAlgorithmRefused,
     UsageConflictRefused,
 )
+from ..._base.formats.names import join_first
 from ..._base.playbook_names import ROTATE
 from ..._base.remedies import offer
 from ..keys.usage_attribute import CONFLICT, classify_bits
@@ -429,5 +430,4 @@ def _shorten_key_id(key_id: str) -> str:
 
 def _format_first_items(items: tuple[str, ...] | list[str]) -> str:
     """Join at most three items for a message, since their number comes from an untrusted file."""
-    more = f" and {len(items) - 3} more" if len(items) > 3 else ""
-    return ", ".join(items[:3]) + more
+    return join_first(items, 3)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from ..._base.formats.names import join_first
 from ..._base.model import KeyFacts
 from ..keys import identity
 from . import challenge_passwords, usages
@@ -127,7 +128,6 @@ class Evidence:
     def unreadable_message(self) -> str:
         """The end of an error message: up to three unreadable files in the key's directory, and what to do."""
         first = self.not_readable[:3]
-        more = f" and {len(self.not_readable) - 3} more" if len(self.not_readable) > 3 else ""
-        texts = ", ".join(obstacle.text for obstacle in first)
+        texts = join_first([obstacle.text for obstacle in self.not_readable], len(first))
         remedies = dict.fromkeys(obstacle.remedy for obstacle in first)
-        return " ".join([f"{texts}{more}.", *remedies])
+        return " ".join([f"{texts}.", *remedies])

@@ -19,7 +19,7 @@ from itertools import groupby
 
 from ....module_utils._base import messages
 from ....module_utils._base.errors import ObjectNotFound, OptionError
-from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.formats.names import escape_controls, join_first
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
@@ -116,7 +116,7 @@ def select(vault: Vault, name: str) -> tuple[DiskKey, list[Message]]:
     best, *others = candidates
     if slots[best.key_id].state == slot_notes.VALID or not others:
         return best, []
-    listing = _join([f"{key.key_id[:16]} (archived {key.created})" for key in others])
+    listing = join_first([f"{key.key_id[:16]} (archived {key.created})" for key in others], _MAX_LISTED)
     cause = f"no key of {best.description} is known to unlock it"
     remedy = Remedy(
         f"if this key does not unlock the volume, give another of its keys in keyops_request_disk: {listing}"
@@ -235,14 +235,8 @@ def _require_one_volume(name: str, best_first: Sequence[DiskKey], slots: Mapping
         entries.setdefault(key.volume, f"{key.volume} ({slots[key.key_id].device}, archived {key.created[:10]})")
     if len(entries) > 1:
         remedy = offer("Set keyops_request_disk to one of them, as HOST:UUID", "correct")
-        raise OptionError(f"disk: {name!r} matches {len(entries)} volumes: {_join(sorted(entries.values()))}", remedy)
-
-
-def _join(entries: Sequence[str]) -> str:
-    text = ", ".join(entries[:_MAX_LISTED])
-    if len(entries) > _MAX_LISTED:
-        text += f" and {len(entries) - _MAX_LISTED} more"
-    return text
+        listing = join_first(sorted(entries.values()), _MAX_LISTED)
+        raise OptionError(f"disk: {name!r} matches {len(entries)} volumes: {listing}", remedy)
 
 
 def _explain_request(disk: str) -> str:

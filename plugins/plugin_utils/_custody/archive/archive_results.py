@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from ....module_utils._base import remedies
+from ....module_utils._base.formats.names import join_first
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import PROVISION, ROTATE
@@ -68,11 +69,8 @@ class Archived(Outcome[Row]):
 
 def describe_skipped(refused: list[ArchiveDecision]) -> Message:
     """Return the message about keys that may not be archived, for a task that continues without them."""
-    named = ", ".join(
-        f"{decision.row['key']} ({get_refusal_class(decision)})" for decision in refused[:_MAX_NAMED_KEYS]
-    )
-    if len(refused) > _MAX_NAMED_KEYS:
-        named += f" and {len(refused) - _MAX_NAMED_KEYS} more"
+    names = [f"{decision.row['key']} ({get_refusal_class(decision)})" for decision in refused]
+    named = join_first(names, _MAX_NAMED_KEYS)
     cause = f"{len(refused)} key(s) were refused and are not archived: {named}; see results for the reasons"
     return Message("refused-keys-skipped", cause, _collect_steps(refused))
 

@@ -22,7 +22,7 @@ from typing import IO, TypedDict
 from ....module_utils._base import messages
 from ....module_utils._base.errors import FileError, ImportIncomplete, OptionError, PostQuantumLayerRefused
 from ....module_utils._base.formats import csv_tables
-from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.formats.names import escape_controls, list_first
 from ....module_utils._base.fs import safe_files
 from ....module_utils._base.fs.draft_files import NewFile
 from ....module_utils._base.messages import Message
@@ -168,7 +168,7 @@ class Report:
             self._owners.add(cells["owner"])
 
         if len(self._examples[state]) < _MAX_NAMED_ROWS.get(state, 0):
-            line = f"  line {cells['line']} {cells['file']}".rstrip()
+            line = f"line {cells['line']} {cells['file']}".rstrip()
             if state != "dual-use":
                 line += f": {cells['reason']}"
             self._examples[state].append(escape_controls(line))
@@ -204,9 +204,9 @@ class Report:
 
             yield f"{count} {text}"
             examples = self._examples[state]
-            yield from examples
-            if 0 < len(examples) < count:
-                yield f"  and {count - len(examples)} more"
+            if examples:
+                for line in list_first(examples, len(examples), total=count):
+                    yield f"  {line}"
 
     def report_unarchived(self, directory: str) -> None:
         """Report the decryption keys in a directory that were not archived."""

@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import TypedDict, final
 
 from ....module_utils._base.errors import HandoverIncomplete
-from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.formats.names import escape_controls, list_first
 from ....module_utils._protocol.common import TaskResult
 from ..._state.ledger import records
 from ..._state.vault.contract import Vault
@@ -91,7 +91,5 @@ def build_handover_result(
 
 def format_key_lines(texts: Mapping[str, str]) -> list[str]:
     """Format texts by key ID as lines of ``short ID: text``; after the first few, only say how many more there are."""
-    lines = [f"{key_id[:16]}: {texts[key_id]}" for key_id in sorted(texts)[:_MAX_NAMED_KEYS]]
-    if len(texts) > _MAX_NAMED_KEYS:
-        lines.append(f"and {len(texts) - _MAX_NAMED_KEYS} more")
-    return lines
+    lines = [f"{key_id[:16]}: {texts[key_id]}" for key_id in sorted(texts)]
+    return list_first(lines, _MAX_NAMED_KEYS)

@@ -29,7 +29,7 @@ from ....module_utils._base import messages, sync_points
 from ....module_utils._base.errors import FormatError, WrongVault
 from ....module_utils._base.formats import age_locations, paths, record
 from ....module_utils._base.formats.canonical import check_digest
-from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.formats.names import escape_controls, join_first
 from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.statements.codec import Head
@@ -344,9 +344,9 @@ def report_lost_heads(vault: Vault, heads: Sequence[tuple[object, str]]) -> None
     if lost[-1].number <= accepted_number and not doubts:
         return
 
-    more = f" and {len(lost) - 1} more" if len(lost) > 1 else ""
+    numbers = join_first([str(event.number) for event in lost], 1)
     cause = (
-        f"this host's receipts refer to events that are not in this vault's log (event {lost[0].number}{more}): the "
+        f"this host's receipts refer to events that are not in this vault's log (event {numbers}): the "
         "vault has lost or rewritten part of its log, or the keys were archived in a different vault"
     )
     if not accepted_number and not any(doubt.id == "vault-rolled-back" for doubt in doubts):

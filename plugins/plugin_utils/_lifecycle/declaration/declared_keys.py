@@ -18,6 +18,7 @@ from ....module_utils._base import messages, option_specs, remedies
 from ....module_utils._base.algorithms import NONSIGNING, SIGNING
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats import key_file_formats
+from ....module_utils._base.formats.names import join_first
 from ....module_utils._base.masking import format_option_name
 from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import Remedy
@@ -124,9 +125,8 @@ def _add_other_mistakes(first: OptionError, keys: Sequence[Declaration]) -> Opti
     if str(first) not in found:
         found = {str(first): first.remedy, **found}
     mistakes = list(found)[:_MAX_REPORTED_ITEMS]
-    more = f"; and {len(found) - len(mistakes)} more" if len(found) > len(mistakes) else ""
     steps = remedies.list_steps(found[mistake] for mistake in mistakes)
-    return OptionError("; ".join(mistakes) + more, Remedy(steps=tuple(steps)))
+    return OptionError(join_first(list(found), _MAX_REPORTED_ITEMS, "; "), Remedy(steps=tuple(steps)))
 
 
 def _select_items(keys: Sequence[Declaration], module: str, issuer: object, notifies: bool) -> list[ModuleItem]:

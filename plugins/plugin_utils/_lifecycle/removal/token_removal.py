@@ -25,7 +25,7 @@ from dataclasses import dataclass, replace
 
 from ....module_utils._base import remedies
 from ....module_utils._base.errors import KeyopsError, RotationRefused, StateError, VaultMoved, VaultRolledBack
-from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.formats.names import escape_controls, join_first
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import PROVISION, ROTATE
@@ -260,7 +260,4 @@ def _read_predicted_leavers(key_id: str) -> set[str]:
 
 def format_hosts(hosts: Collection[str]) -> str:
     """Return the names of hosts as a list of limited length."""
-    text = escape_controls(", ".join(sorted(hosts)[:_MAX_NAMED_HOSTS]))
-    if len(hosts) > _MAX_NAMED_HOSTS:
-        text += f" and {len(hosts) - _MAX_NAMED_HOSTS} more"
-    return text
+    return escape_controls(join_first(sorted(hosts), _MAX_NAMED_HOSTS))

@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from ....module_utils._base.formats.names import join_first
 from ..host_survey.host_rows import parse_timestamp
 from ..host_survey.survey import HostSurvey, ObservedCertificate, ObservedKey, UnreadableKey
 from ..status import deliveries
@@ -48,9 +49,7 @@ def find_copies(
         if are_declared and not declared_copies.have_different_names(copies):
             continue
         locations = [f"{key.host}:{key.location}" for key in copies]
-        detail = f"it is stored in {len(locations)} locations: {', '.join(locations[:_MAX_LISTED_LOCATIONS])}"
-        if len(locations) > _MAX_LISTED_LOCATIONS:
-            detail += f" and {len(locations) - _MAX_LISTED_LOCATIONS} more"
+        detail = f"it is stored in {len(locations)} locations: {join_first(locations, _MAX_LISTED_LOCATIONS)}"
 
         # All locations are part of the fingerprint, so accepting two copies does not accept a third.
         subject = "\n".join(sorted(locations))

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Sequence
 
-from ....module_utils._base.formats.names import escape_controls, join_first
+from ....module_utils._base.formats.names import escape_controls, join_first, list_first
 from ....module_utils._pki.keys.key_patterns import KeyPattern
 from ..._lifecycle.provisioning.pass_results import ArchivedValues
 from .play_hosts import Host
@@ -35,7 +35,7 @@ def _format_patterns(hosts: Sequence[Host], steps: Sequence[str]) -> list[str]:
 
     lines = []
     # A pattern that has matched nothing may be mistyped, so it comes first.
-    for pattern in sorted(counts, key=lambda pattern: all(counts[pattern].values()))[:_MAX_PATTERNS]:
+    for pattern in sorted(counts, key=lambda pattern: all(counts[pattern].values())):
         by_host = counts[pattern]
         empty = [name for name, count in by_host.items() if not count]
         without_keys = f", and none on {join_first(empty, _MAX_NAMED_HOSTS)}" if 0 < len(empty) < len(by_host) else ""
@@ -43,9 +43,7 @@ def _format_patterns(hosts: Sequence[Host], steps: Sequence[str]) -> list[str]:
         lines.append(
             f"{pattern} has matched {sum(by_host.values())} key(s) on {hosts_with_keys} host(s){without_keys}."
         )
-    if len(counts) > _MAX_PATTERNS:
-        lines.append(f"and {len(counts) - _MAX_PATTERNS} more pattern(s)")
-    return lines
+    return list_first(lines, _MAX_PATTERNS, " pattern(s)")
 
 
 def _read_archived(host: Host, steps: Sequence[str]) -> ArchivedValues:

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Literal
 
 from ....module_utils._base.errors import KeyLost
 from ....module_utils._base.formats import age_locations
+from ....module_utils._base.formats.names import join_first
 from ....module_utils._lifecycle.certification.held_requests import PENDING
 from ....module_utils._protocol.common import ErrorRow
 from ..._ansible.failures import Failure, FailureValues
@@ -445,8 +446,7 @@ def _describe_unrotated(state: str | None, outcome: OutcomeRow) -> str | None:
     if state == "current" and not outcome:
         return None
     if outcome.get("waits_for"):
-        first, *others = outcome["waits_for"]
-        return f"NOT rotated (it waits for {first}{f' and {len(others)} more' if others else ''})"
+        return f"NOT rotated (it waits for {join_first(outcome['waits_for'], 1)})"
 
     error = outcome.get("error")
     if state == "shared":

@@ -15,7 +15,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from ....module_utils._base.errors import KeyLost, QuorumNotReached
-from ....module_utils._base.formats.names import escape_controls, join_first
+from ....module_utils._base.formats.names import escape_controls, join_first, list_first
 from ..._ansible import late_warnings, run_problems
 from ..._ansible.failures import Failure
 from . import archive_totals, causes, failure_lines, unreachable_hosts, verdict
@@ -61,9 +61,7 @@ def format_summary(
     if unreachable:
         lines.append(unreachable_hosts.format_line(unreachable))
     advice = late_warnings.list_for_summary()
-    lines += map(escape_controls, advice[:_SHOWN])
-    if len(advice) > _SHOWN:
-        lines.append(f"and {len(advice) - _SHOWN} more, as in the warnings above")
+    lines += map(escape_controls, list_first(advice, _SHOWN, ", as in the warnings above"))
     problems = run_problems.read()
     if problems:
         hosts_with_problems = join_first(sorted({problem.host for problem in problems}), _MAX_NAMED_ALIKE)
@@ -101,8 +99,8 @@ def format_keys(keys: Keys, check_mode: bool) -> list[str]:
         if alike:
             names = [f"{host} {key}".rstrip() for host, key in alike]
             lines.append(escape_controls(f"  Likewise: {join_first(names, _MAX_NAMED_ALIKE)}"))
-    if len(groups) > _SHOWN:
-        lines.append(f"and {sum(map(len, groups[_SHOWN:]))} more")
+    omitted = sum(map(len, groups[_SHOWN:]))
+    lines = list_first(lines, len(lines), total=len(lines) + omitted)
     lines += _format_services({name: outcomes for name, outcomes in keys.items() if name not in shown})
     return lines
 

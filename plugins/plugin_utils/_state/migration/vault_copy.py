@@ -22,6 +22,7 @@ from operator import itemgetter
 
 from ....module_utils._base.errors import FormatError, VaultsDiffer
 from ....module_utils._base.formats import record
+from ....module_utils._base.formats.names import join_first
 from ..ledger import stored_shares
 from ..ledger.records import list_object_paths
 from ..vault import paging
@@ -287,8 +288,4 @@ def _merge_listings(*listings: Iterable[str]) -> Iterator[tuple[str, set[int]]]:
 
 
 def _summarize_paths(paths: list[str]) -> str:
-    """Format the first five paths, and the number of further paths, for an error message."""
-    text = ", ".join(paths[:5])
-    if len(paths) > 5:
-        text += f" and {len(paths) - 5} more"
-    return text
+    return join_first(paths, 5)

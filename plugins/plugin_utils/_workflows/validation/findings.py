@@ -14,7 +14,7 @@ from typing import Any, TypeVar, cast
 
 from ....module_utils._base import messages
 from ....module_utils._base.errors import KeyopsError
-from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.formats.names import escape_controls, join_first
 from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import Remedy
 from ..._messages.catalogue import entries
@@ -104,7 +104,5 @@ def _group(found_by_host: Mapping[str, Iterable[FoundT]]) -> dict[FoundT, list[s
 
 
 def _format_line(hosts: Sequence[str], text: str) -> str:
-    names = ", ".join(hosts[:_MAX_LISTED_HOSTS])
-    if len(hosts) > _MAX_LISTED_HOSTS:
-        names += f" and {len(hosts) - _MAX_LISTED_HOSTS} more"
+    names = join_first(hosts, _MAX_LISTED_HOSTS)
     return escape_controls(f"{names}: {_PIN_IN_URI.sub('pin-value=...', text)}")

@@ -23,6 +23,7 @@ from typing import Any
 from ....module_utils._base import messages
 from ....module_utils._base.algorithms import is_post_quantum
 from ....module_utils._base.errors import InventoryMistake
+from ....module_utils._base.formats.names import join_first
 from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import offer
 from ....module_utils._pki.keys import post_quantum
@@ -164,7 +165,7 @@ def _format_cause(message: Message) -> str:
 
 
 def _name_hosts(message: Message, hosts: list[str]) -> Message:
-    return replace(message, cause=f"{_join_first_names(hosts)}: {message.cause}")
+    return replace(message, cause=f"{join_first(hosts, _MAX_LISTED_NAMES)}: {message.cause}")
 
 
 def _describe_unknown(host: Host) -> list[Message]:
@@ -199,7 +200,9 @@ def require_variables(names: Sequence[str], hosts: Iterable[Host], is_partial: b
     if is_partial and not unknown:
         messages.report(Message("no-variables-within-limit", f"This playbook has no work within the limit. {missing}"))
         return
-    mistyped = [variable_names.describe_unknown(name, _join_first_names(on)) for name, on in unknown.items()]
+    mistyped = [
+        variable_names.describe_unknown(name, join_first(on, _MAX_LISTED_NAMES)) for name, on in unknown.items()
+    ]
     raise InventoryMistake(" ".join([missing, *mistyped]))
 
 
@@ -230,9 +233,8 @@ def check_wrapper_variables(
 
     unread = [str(file.path) for file in files if file.names is None]
     if any(ignored.values()) and unread:  # alone, such a file probably has the secrets of the user's other plays
-        cause = (
-            f"Also ignored, and encrypted or unreadable, so not searched for variables: {_join_first_names(unread)}."
-        )
+        names = join_first(unread, _MAX_LISTED_NAMES)
+        cause = f"Also ignored, and encrypted or unreadable, so not searched for variables: {names}."
         messages.report(Message("ignored-file-not-searched", cause, place=unread[0]))
     _refuse(refused, is_for_all=len(refused) == host_count)
 
@@ -311,9 +313,3 @@ def find_unarchived(host: Host) -> Iterator[str]:
         for item in declarations.read_leniently(host.evaluated("keyops_keys")):
             if item.has_key and item.is_archived and not item.mistake:  # the task that uses the key reports a mistake
                 yield item.key
-
-
-def _join_first_names(names: list[str]) -> str:
-    """Join the first few names for a message, followed by the number of the others."""
-    more = len(names) - _MAX_LISTED_NAMES
-    return ", ".join(names[:_MAX_LISTED_NAMES]) + (f" and {more} more" if more > 0 else "")

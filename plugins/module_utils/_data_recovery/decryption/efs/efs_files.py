@@ -18,6 +18,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
 from ...._base.errors import DataDamaged, DataError, DataUnsupported, FormatError, NotEncrypted
+from ...._base.formats.names import join_first
 from . import efs_metadata
 from .efs_metadata import KeyHolder
 from .ntfs_record import COMPRESSED, DATA, ENCRYPTED, LOGGED_STREAM, Attribute, Entry
@@ -313,7 +314,4 @@ def _is_safe_component(component: str) -> bool:
 
 def summarize_names(names: Sequence[str]) -> str:
     """Join the first few names, shortened, for a report. A crafted volume may have very many long names."""
-    summary = ", ".join(name[:_MAX_LISTED_NAME_LENGTH] for name in names[:_MAX_LISTED_NAMES])
-    if len(names) > _MAX_LISTED_NAMES:
-        summary += f" and {len(names) - _MAX_LISTED_NAMES} more"
-    return summary
+    return join_first([name[:_MAX_LISTED_NAME_LENGTH] for name in names], _MAX_LISTED_NAMES)
