@@ -59,7 +59,7 @@ class OpenBaoVault(Vault):
             shared_server: A client with these options to use instead. Its owner closes it.
 
         Raises:
-            OptionError: The library hvac is missing, or ``ca_cert`` is malformed.
+            OptionError: A library is missing, or ``ca_cert`` is malformed.
         """
         outages.note_vault(options.url)
         self._server = shared_server or Server(options)
@@ -327,6 +327,8 @@ class OpenBaoVault(Vault):
         scanned_names = self._scanned.list_names(prefix)
         if scanned_names is not None:
             return scanned_names
+        if not self._server.get_product().has_pages:
+            return self._request_names(prefix, {})
 
         try:
             return self._request_names(prefix, {"limit": UNREACHABLE_LIMIT})

@@ -36,12 +36,15 @@ class Product:
         needs_active_node: Whether the client must connect to the active node, because standbys may not forward reads.
         shortcoming: Why the server should be upgraded, or an empty string.
         supports_scan: Whether the server is known to be OpenBao 2.7 or later, so that policies may grant ``scan``.
+        has_pages: Whether its listings take ``limit`` and ``after``. HashiCorp Vault answers these with a warning
+            instead of an empty listing.
     """
 
     headers: Mapping[str, str] = field(default_factory=dict)
     needs_active_node: bool = False
     shortcoming: str = ""
     supports_scan: bool = False
+    has_pages: bool = True
 
 
 def identify_product(health: Mapping[str, Any]) -> Product | None:
@@ -55,7 +58,7 @@ def identify_product(health: Mapping[str, Any]) -> Product | None:
     # OpenBao starts at 2.0 and does not report ``enterprise``. A Vault that omits it may be either edition.
     if "enterprise" in health or (version and version < (2, 0)):
         may_be_enterprise = health.get("enterprise") is not False
-        return Product(needs_active_node=may_be_enterprise)
+        return Product(needs_active_node=may_be_enterprise, has_pages=False)
     if version and version < (2, 5):
         return Product(shortcoming=f"vault.url: OpenBao {version[0]}.{version[1]} is untested")
     if version and version < (2, 7):
