@@ -119,7 +119,7 @@ def _read_parts(files: Sequence[str]) -> list[armour.Part]:
 
 def connect_to_vault(path: Path) -> Vault:
     """Read the vault's connection settings from the entry ``keyops_vault`` of a YAML file, and open the vault."""
-    # Imported here, so that an agent who answers letter files does not load the optional HTTP client hvac.
+    # Imported here, so that an agent who answers letter files does not load the optional HTTP client urllib3.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
     spec: Any = option_specs.VAULT["vault"]["options"]

@@ -90,6 +90,11 @@ breaking_changes:
     **1s. Every user: the list of exceptions cannot use a host's facts,** because a compromised host could then hide its own findings. Write
     ``keyops_audit_accepted`` in the inventory without facts or ``hostvars``, and use ``inventory_hostname`` for the host's name.
   - >-
+    **1t. Every user: install the controller's libraries again,** also in CI jobs and execution environments. A policy needs ``jsonschema`` 4.10 or later. A
+    vault server needs ``urllib3`` 2.2 or later and ``certifi``, and no longer ``hvac`` or ``requests``, so it is reached in one way with or without a proxy.
+    Run ``pip install .`` in your clone, or install ``requirements.txt`` or ``requirements-openbao.txt``. Hosts need nothing new. A SOCKS proxy and a login in
+    ``.netrc`` are no longer used for a vault server; use an HTTP proxy, with its login in ``https_proxy``.
+  - >-
     **2a. Scheduled jobs: run the role schedule again.** That updates the jobs' runner, which has this release's corrections for the expiry of secret IDs and
     for the metrics of a job ``apply``. The role now fails for an ``on_calendar`` without a future date, because that job would never start. Correct the date,
     or accept ``timer-never-starts`` if you start the job yourself.

@@ -30,7 +30,7 @@ options:
       backend:
         description:
           - The storage backend. V(sqlite) is a file on the controller. V(openbao) is an OpenBao or HashiCorp Vault
-            cluster, and requires the Python library C(hvac) on the controller.
+            cluster, and requires the Python libraries C(urllib3) and C(certifi) on the controller.
         type: str
         choices: [sqlite, openbao]
         default: sqlite
@@ -66,8 +66,8 @@ options:
         description:
           - For O(vault.backend=openbao), path on the controller of the CA certificates that verify the server's
             certificate.
-          - If omitted, E(BAO_CACERT) or E(VAULT_CACERT) is used. If neither is set, the CA bundle of the Python library
-            C(requests) is used (C(certifi) or E(REQUESTS_CA_BUNDLE)), not the system trust store.
+          - If omitted, E(BAO_CACERT) or E(VAULT_CACERT) is used. If neither is set, E(REQUESTS_CA_BUNDLE) or the CA
+            bundle of the Python library C(certifi) is used, not the system trust store.
         type: path
       validate_certs:
         description: >-

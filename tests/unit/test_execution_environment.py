@@ -55,7 +55,7 @@ def test_the_image_gets_what_the_collection_needs(collection: Path) -> None:
     needs = yaml.safe_load(builder("introspect", collection, folder=collection))
     libraries = {re.split("[ ;]", item)[0] for item in needs["python"]}
     names = {library.split(">")[0] for library in libraries}
-    assert names == {"cryptography", "pycryptodomex", "hvac", "acme", "requests-ntlm"}
+    assert names == {"cryptography", "jsonschema", "pycryptodomex", "certifi", "urllib3", "acme", "requests-ntlm"}
     assert (ROOT / "requirements-acme.txt").read_text().splitlines()[-1] in libraries
     assert {item.split()[0] for item in needs["system"]} == {"openssh-client", "openssh-clients"}
 

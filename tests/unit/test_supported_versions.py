@@ -42,7 +42,7 @@ def test_ansible_warns_outside_of_the_table() -> None:
         assert yaml.safe_load(role.read_text())["galaxy_info"]["min_ansible_version"] == oldest, role
 
 
-@pytest.mark.parametrize(("name", "file"), [("cryptography", ""), ("hvac", "-openbao")])
+@pytest.mark.parametrize(("name", "file"), [("cryptography", ""), ("urllib3", "-openbao")])
 def test_users_install_what_the_table_says(name: str, file: str) -> None:
     oldest, newest = TABLE[f"{name} on the controller"]
     listed = (CHECKOUT / f"requirements{file}.txt").read_text()
@@ -52,7 +52,7 @@ def test_users_install_what_the_table_says(name: str, file: str) -> None:
 @pytest.mark.parametrize(
     ("environment", "name", "end"),
     [
-        *(("run", "ansible-core", 1), ("run", "cryptography", 1), ("dev", "hvac", 1), ("dev", "ansible-core", 1)),
+        *(("run", "ansible-core", 1), ("run", "cryptography", 1), ("dev", "urllib3", 1), ("dev", "ansible-core", 1)),
         *(("oldest", "ansible-core", 0), ("oldest", "cryptography", 0)),
     ],
 )

@@ -17,7 +17,7 @@ from .messages import Message
 
 #: The oldest and newest versions. An omitted part matches any number: 51 includes 51.0.1.
 HOSTS = {"Python": ("3.9", "3.15"), "cryptography": ("3.4.8", "51")}
-CONTROLLERS = {"Python": ("3.10", "3.15"), "cryptography": ("38", "51"), "hvac": ("2.4", "2.4")}
+CONTROLLERS = {"Python": ("3.10", "3.15"), "cryptography": ("38", "51"), "urllib3": ("2.2", "2")}
 
 
 def report_untested(side: str, tested: dict[str, tuple[str, str]]) -> None:

@@ -7,12 +7,14 @@
 from __future__ import annotations
 
 import secrets
+import socket
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from harness import soak
-from vaults.openbao_cluster import Cluster, Node
+from vaults.forward_proxy import run_forward_proxy
+from vaults.openbao_cluster import Cluster
 from vaults.vault_contract import VaultContract
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import VaultForbidden
@@ -20,7 +22,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.c
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers import server_listing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers import (
+    server_listing,
+    server_transports,
+)
 
 #: What somebody may do who may do everything but change or remove: the server then answers a second create with 403.
 _CREATE_ONLY = """
@@ -65,12 +70,12 @@ def _vault(request: pytest.FixtureRequest) -> Iterator[Vault]:
     if "standby" in request.param:
         node = [other for other in cluster.nodes if other != node][0]  # noqa: RUF015
         token = cluster.token(mount, _CREATE_ONLY.format(mount=mount))
-    with _opened(cluster, node, mount, token) as vault:
+    with _opened(cluster, node.url, mount, token) as vault:
         yield vault
 
 
-def _opened(cluster: Cluster, node: Node, mount: str, token: str, ca_cert: Path | None = None) -> Vault:
-    options = {"backend": "openbao", "url": node.url, "mount": mount, "token": token}
+def _opened(cluster: Cluster, url: str, mount: str, token: str, ca_cert: Path | None = None) -> Vault:
+    options = {"backend": "openbao", "url": url, "mount": mount, "token": token}
     options |= {"ca_cert": str(ca_cert or cluster.ca_cert), "validate_certs": True, "auth_method": "token"}
     return open_vault({**options, "connections": 4, "timeout": 60})
 
@@ -97,7 +102,7 @@ def test_a_policy_that_forbids_listing_hides_no_ban(alone: Cluster) -> None:
     alone.mount(mount)
     token = alone.token(mount, _CREATE_ONLY.format(mount=mount).replace(', "list"', ""))
     bans = [f"freezes/ban/{number}" for number in range(40)]
-    with _opened(alone, alone.leader(), mount, token) as vault:
+    with _opened(alone, alone.leader().url, mount, token) as vault:
         vault.create({bans[7]: b"stolen"})
         with pytest.raises(VaultForbidden):
             list(vault.list_level("freezes/ban/"))
@@ -110,6 +115,62 @@ class TestServers(VaultContract):
     many = soak.times(150, 1101)
 
 
+@pytest.fixture(name="after_failure", scope="module", params=["openbao", "hashicorp"])
+def _after_failure(request, tmp_path_factory):
+    """A cluster of three nodes, and its former leader, which was killed."""
+    with Cluster(tmp_path_factory.mktemp("failure"), 3, product=request.param) as cluster:
+        failed = cluster.active()
+        cluster.kill(failed)
+        yield cluster, failed
+
+
+@pytest.mark.full
+class TestWithFailedNode(VaultContract):
+    """The contract, through a name whose first address is that of the failed node."""
+
+    many = 150
+
+    @pytest.fixture(name="vault")
+    def _vault(self, after_failure, monkeypatch):
+        cluster, failed = after_failure
+        nodes = sorted(cluster.nodes, key=lambda node: node != failed)
+        addresses = [(socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.0.1", node.port)) for node in nodes]
+        resolve = socket.getaddrinfo
+        monkeypatch.setattr(
+            socket, "getaddrinfo", lambda host, *more: addresses if host == "localhost" else resolve(host, *more)
+        )
+        with _open_new(cluster, f"https://localhost:{failed.port}") as vault:
+            yield vault
+
+
+@pytest.mark.full
+@pytest.mark.needs("tinyproxy-bin")
+class TestThroughProxy(VaultContract):
+    """The contract, through a proxy that demands a login."""
+
+    many = 150
+
+    @pytest.fixture(name="vault")
+    def _vault(self, after_failure, monkeypatch, tmp_path):
+        cluster, failed = after_failure
+        standby = next(node for node in cluster.nodes if node not in (failed, cluster.active()))
+        monkeypatch.setattr(server_transports, "is_loopback", lambda _host: False)
+        with run_forward_proxy(tmp_path) as proxy:
+            monkeypatch.setenv("https_proxy", proxy.url)
+            monkeypatch.setenv("no_proxy", "")
+            with _open_new(cluster, standby.url) as vault:
+                vault.exists(["events/1"])
+                assert proxy.count_tunnels()
+                yield vault
+
+
+def _open_new(cluster: Cluster, url: str) -> Vault:
+    """Open a new, empty vault of a cluster at this URL."""
+    mount = f"keyops-{secrets.token_hex(4)}"
+    cluster.mount(mount)
+    return _opened(cluster, url, mount, cluster.token(mount, _CREATE_ONLY.format(mount=mount)))
+
+
 def test_what_others_have_put_there_stops_nobody(alone: Cluster) -> None:
     """Whoever may create in a folder may create any name and any content in it; so may each agent in the log's."""
     mount = f"keyops-{secrets.token_hex(4)}"
@@ -119,7 +180,7 @@ def test_what_others_have_put_there_stops_nobody(alone: Cluster) -> None:
     assert leader
     for name in ("events/Planted", "events/a%20b/c", "events/deep/er/and/deeper/still", "records/EVIL/1"):
         assert alone.call(leader, "POST", f"{mount}/data/{name}", {"options": {"cas": 0}, "data": {"x": 1}}, token)
-    with _opened(alone, leader, mount, token) as vault:
+    with _opened(alone, leader.url, mount, token) as vault:
         first = _append(vault)
         # The next number, with nothing in it that is an event.
         squat = f"{mount}/data/events/{first.number + 1:012d}"

@@ -92,6 +92,7 @@ PACKAGES = {
     "vsmartcard-vpcd": ("/usr/lib/pcsc/drivers/serial/libifdvpcd.so",),
     "wine": ("wine",),
     "xmlsec1": ("xmlsec1",),
+    "tinyproxy-bin": ("tinyproxy",),
     "xvfb": ("Xvfb",),
     "ykcs11": (f"{_LIBRARIES}/libykcs11.so.2",),
     "zstd": ("zstd",),

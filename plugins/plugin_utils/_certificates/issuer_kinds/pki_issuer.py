@@ -4,7 +4,7 @@
 
 """The issuer ``pki``: the PKI secrets engine of OpenBao or HashiCorp Vault.
 
-The code that talks to the server is imported where it is used, because it needs the optional library hvac.
+The code that talks to the server is imported where it is used, because it needs the optional library urllib3.
 """
 
 from __future__ import annotations

@@ -21,8 +21,8 @@ from .sqlite import SqliteVault
 from .task_clients import TaskClients
 
 # The server client is slow to import, and the workers share one login, so it is imported before Ansible forks.
-# Only the workers know which backend is configured, so an installed hvac is taken to mean that a server is used.
-if importlib.util.find_spec("hvac"):
+# Only the workers know which backend is configured, so an installed urllib3 is taken to mean that a server is used.
+if importlib.util.find_spec("urllib3"):
     importlib.import_module("ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers.openbao")
 
 
@@ -69,7 +69,7 @@ def open_vault(
 
 def _open_openbao(options: Mapping[str, object], check_mode: bool, clients: TaskClients | None) -> Vault:
     """Open a vault on an OpenBao or HashiCorp Vault server."""
-    # Imported here because it needs the optional library hvac.
+    # Imported here because it needs the optional library urllib3.
     from .servers.openbao import OpenBaoVault
 
     server_options = read_server_options(options, os.environ)

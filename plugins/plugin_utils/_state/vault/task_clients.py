@@ -33,7 +33,7 @@ class TaskClients:
         """Return the client for these options. It stays open until ``close``.
 
         Raises:
-            OptionError: The library hvac is missing, or ``ca_cert`` is malformed.
+            OptionError: A library is missing, or ``ca_cert`` is malformed.
         """
         # Imported here because it is slow to load, and a SQLite vault does not need it.
         from .servers.server import Server

@@ -27,20 +27,21 @@ from typing import Any, TypeVar
 from .....module_utils._base.errors import NotAVault, OptionError, VaultForbidden, VaultFull
 from .....module_utils._base.messages import Message
 from .....module_utils._base.remedies import Remedy
-from . import outages, token_cache
+from . import outages, server_tls, server_transports, token_cache
 from .login_errors import build_login_error, build_token_error
 from .server_connection import Connection, ServerResponse, build_retry_response
 from .server_errors import build_unavailable_error, translate_errors
 from .server_options import ServerOptions
 from .server_product import Product, identify_product
-from .server_transports import prepare_tls
 
 # These libraries are loaded before Ansible forks (see open.py).
 try:
-    import hvac
-    import requests
+    import certifi  # noqa: F401 - server_tls.py needs it
+    import urllib3
 except ImportError:
-    hvac = None
+    _HAS_LIBRARIES = False
+else:
+    _HAS_LIBRARIES = hasattr(urllib3.HTTPResponse, "read1")  # since 2.2; a distribution may have an older one
 
 _Item = TypeVar("_Item")
 _Result = TypeVar("_Result")
@@ -67,17 +68,17 @@ class Server:
     """
 
     def __init__(self, options: ServerOptions) -> None:
-        """Prepare an HTTP client for an OpenBao or HashiCorp Vault server. Raise OptionError if hvac is missing."""
-        if hvac is None:
+        """Prepare a client for an OpenBao or HashiCorp Vault server. Raise OptionError without its libraries."""
+        if not _HAS_LIBRARIES:
             raise OptionError(
-                "vault.backend: openbao requires the Python library hvac on the controller; install the collection's "
-                "requirements-openbao.txt"
+                "vault.backend: openbao requires the Python libraries certifi and urllib3 2.2 or later on the "
+                "controller; install the collection's requirements-openbao.txt"
             )
         self.options = options
         self._outage = outages.Outage(options)
         self._product: Product | None = None
         self._idle_connections: list[Connection] = []
-        self._tls_context = prepare_tls(options)
+        self._tls_context = server_tls.prepare(options, server_transports.is_remote(options))
         self._thread_pool: ThreadPoolExecutor | None = None
         self._thread_count = 0
         self._concurrent_items = 0
@@ -306,7 +307,7 @@ class Server:
             try:
                 with translate_errors(self.options):
                     response = attempt(connection, deadline)
-            except (requests.ConnectionError, requests.Timeout, requests.exceptions.ChunkedEncodingError) as error:
+            except urllib3.exceptions.HTTPError as error:
                 network_error = error
                 response = ServerResponse(0, {})
             if _should_retry(response, transient):

@@ -25,8 +25,8 @@ from . import server_transports, token_cache
 from .server_options import ServerOptions, is_loopback
 from .server_tls import SharedContext
 
-with suppress(ImportError):  # server.py reports that hvac is missing.
-    import requests
+with suppress(ImportError):  # server.py reports that it is missing.
+    import urllib3
 
 #: The longest wait for a response, in seconds.
 _READ_TIMEOUT = 30.0
@@ -188,7 +188,7 @@ class Connection:
 
             leader = self._send_to_url(address, "get", "sys/leader", deadline)
             return _is_active_node(leader)
-        except (ValueError, requests.RequestException):
+        except (ValueError, urllib3.exceptions.HTTPError):
             return False  # The caller falls back to vault.url, or reports the address.
 
     def _send_to_url(self, url: str, method: str, path: str, deadline: float, **request_args: Any) -> ServerResponse:
@@ -227,13 +227,13 @@ def _read_body(chunks: Iterable[bytes], deadline: float) -> Mapping[str, Any]:
     """Read the body of a streamed HTTP response, and return its JSON object or else an empty mapping.
 
     Raises:
-        requests.Timeout: The body is not complete by the deadline, or exceeds the size limit.
+        urllib3.exceptions.TimeoutError: The body is not complete by the deadline, or exceeds the size limit.
     """
     content = bytearray()
     for chunk in chunks:
         content += chunk
         if len(content) > _MAX_RESPONSE_BYTES or time.monotonic() > deadline:
-            raise requests.Timeout("the response does not end")
+            raise urllib3.exceptions.TimeoutError("the response does not end")
 
     try:
         body = json.loads(bytes(content))

@@ -17,8 +17,8 @@ from .....module_utils._base.errors import OptionError, VaultSealed, VaultUnavai
 from .server_connection import ServerResponse
 from .server_options import ServerOptions
 
-with suppress(ImportError):  # server.py reports that hvac, which depends on requests, is missing.
-    import requests
+with suppress(ImportError):  # server.py reports that it is missing.
+    import urllib3
 
 #: How the versions of Python and OpenSSL report a server that closes the connection during the TLS handshake.
 _CONNECTION_CLOSED = ("EOF occurred", "UNEXPECTED_EOF", "has been closed (EOF)")
@@ -28,13 +28,13 @@ _CONNECTION_CLOSED = ("EOF occurred", "UNEXPECTED_EOF", "has been closed (EOF)")
 def translate_errors(options: ServerOptions) -> Iterator[None]:
     """Translate non-retryable TLS, URL and file exceptions into the collection's errors.
 
-    A connection that is closed during TLS becomes ``requests.ConnectionError``, so that the caller retries.
+    A connection that is closed during TLS becomes a ``ProtocolError``, so that the caller retries.
     """
     try:
         yield
-    except (requests.exceptions.SSLError, ssl.SSLError) as error:
+    except (urllib3.exceptions.SSLError, ssl.SSLError) as error:
         if any(text in str(error) for text in _CONNECTION_CLOSED):
-            raise requests.ConnectionError("the connection was closed") from error
+            raise urllib3.exceptions.ProtocolError("the connection was closed") from error
         remedy = (
             "check vault.ca_cert, the host name in the server's certificate, and vault.client_cert if the server "
             "requires one"
@@ -49,13 +49,11 @@ def translate_errors(options: ServerOptions) -> Iterator[None]:
         raise VaultUnavailable(
             f"vault.url: the TLS connection to {options.url} fails ({_extract_tls_reason(error)}); {remedy}"
         ) from error
-    except (requests.exceptions.InvalidURL, requests.exceptions.InvalidProxyURL) as error:
+    except urllib3.exceptions.LocationValueError:
         raise OptionError(
-            f"vault.url: {options.url} (or the proxy in the environment) is not a valid address"
-        ) from error
+            f"vault.url: {options.url} (or the proxy in the environment) is not a valid HTTP or HTTPS address"
+        ) from None  # a proxy's URL may have a password
     except OSError as error:
-        if isinstance(error, requests.RequestException):
-            raise
         raise OptionError(f"vault: a certificate or key file cannot be read: {error.strerror or error}") from error
 
 

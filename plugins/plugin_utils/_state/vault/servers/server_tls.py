@@ -2,10 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Share one TLS context among a client's direct connections to a vault server.
-
-It trusts and presents the same files as ``requests`` would, and urllib3 chooses its other settings.
-"""
+"""Share one TLS context among a client's connections to a vault server, so that its files are parsed only once."""
 
 from __future__ import annotations
 
@@ -17,10 +14,24 @@ from pathlib import Path
 
 from .....module_utils._base.errors import FormatError, OptionError
 from .....module_utils._pki.keys import pem
+from .server_options import ServerOptions
 
-with suppress(ImportError):  # server.py reports that hvac, which depends on requests, is missing.
-    from requests.utils import DEFAULT_CA_BUNDLE_PATH
-    from urllib3.util.ssl_ import create_urllib3_context
+with suppress(ImportError):  # server.py reports that they are missing.
+    import certifi
+    import urllib3
+
+
+def prepare(options: ServerOptions, is_remote: bool) -> SharedContext:
+    """Return the TLS settings for all of a client's transports. Raise OptionError if ``ca_cert`` is malformed."""
+    verify = options.verify
+    if verify is True and is_remote:
+        verify = os.environ.get("REQUESTS_CA_BUNDLE") or os.environ.get("CURL_CA_BUNDLE") or True
+    if verify is False:  # the operator has asked for that, and urllib3 would warn with each request
+        urllib3.disable_warnings(urllib3.exceptions.InsecureRequestWarning)
+    context = SharedContext(verify, options.certificate)
+    if isinstance(options.verify, str) and os.path.isfile(options.verify):
+        context.load_ca_file(options.verify)
+    return context
 
 
 class SharedContext:
@@ -60,10 +71,9 @@ class SharedContext:
 
     def _build(self) -> ssl.SSLContext:
         """Return a context that trusts the CAs, and has no client certificate yet."""
-        context = create_urllib3_context(cert_reqs=ssl.CERT_REQUIRED if self.verify else ssl.CERT_NONE)
+        context = urllib3.util.create_urllib3_context(cert_reqs=ssl.CERT_REQUIRED if self.verify else ssl.CERT_NONE)
         if self.verify:
-            context.check_hostname = True  # urllib3 1.x turns this off, and compares the name itself
-            trusted = self.verify if isinstance(self.verify, str) else DEFAULT_CA_BUNDLE_PATH
+            trusted = self.verify if isinstance(self.verify, str) else certifi.where()
             if os.path.isdir(trusted):
                 context.load_verify_locations(capath=trusted)
             else:

@@ -33,6 +33,6 @@ def test_only_what_is_outside_of_the_range_is_told(
 def test_this_python_is_supported_and_a_library_that_is_not_loaded_is_nothing(
     monkeypatch: pytest.MonkeyPatch, reported: list
 ) -> None:
-    monkeypatch.delitem(sys.modules, "hvac", raising=False)
-    supported.report_untested("a host", {"Python": supported.HOSTS["Python"], "hvac": ("99", "99")})
+    monkeypatch.delitem(sys.modules, "urllib3", raising=False)
+    supported.report_untested("a host", {"Python": supported.HOSTS["Python"], "urllib3": ("99", "99")})
     assert reported == []

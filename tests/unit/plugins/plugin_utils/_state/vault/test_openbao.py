@@ -16,15 +16,17 @@ import socket
 import ssl
 import subprocess
 import threading
+import traceback
 import urllib.request
 from datetime import datetime, timedelta, timezone
 
 import pytest
-import requests
+import urllib3
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     ArchiveExpires,
     NotAVault,
+    OptionError,
     VaultError,
     VaultForbidden,
     VaultFull,
@@ -278,17 +280,17 @@ def _clock(monkeypatch):
 def _read_timeouts(monkeypatch, clock):
     """The read timeout of each HTTP request that the client attempts. One that expires advances the clock."""
     read_timeouts = []
-    real_send = server_transports.DirectTransport.send
+    real_send = server_transports.Transport.send
 
     def send(transport, request):
         read_timeouts.append(request.timeout)
         try:
             return real_send(transport, request)
-        except requests.Timeout:
+        except urllib3.exceptions.ReadTimeoutError:
             clock.sleep(request.timeout)
             raise
 
-    monkeypatch.setattr(server_transports.DirectTransport, "send", send)
+    monkeypatch.setattr(server_transports.Transport, "send", send)
     return read_timeouts
 
 
@@ -674,7 +676,17 @@ def test_a_level_is_listed_with_get_and_not_for_each_page(health):
         assert listed == [f"events/{name}" for name in names]
         assert len(server.requests) <= 4
         assert {request.method for request in server.requests} == {"GET"}
-        assert {request.query for request in server.requests} == {"list=true&limit=2147483647"}
+        assert {request.query for request in server.requests} == {
+            "list=true" if health == COMMUNITY else "list=true&limit=2147483647"
+        }
+
+
+def test_hashicorp_vault_gets_no_parameter_that_turns_an_empty_listing_into_a_warning():
+    def answer(request):
+        return ABSENT if request.query == "list=true" else (200, {"data": None, "warnings": ["ignored [limit]"]})
+
+    with ScriptedServer(answer, health=COMMUNITY) as server, opened(server) as vault:
+        assert vault.list("events/") == []
 
 
 def test_a_listing_that_repeats_its_page_is_not_believed():
@@ -720,10 +732,8 @@ def _remote_from_a_mac(monkeypatch):
     for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
         monkeypatch.delenv(name)
     monkeypatch.setattr(server_transports, "is_loopback", lambda host: False)
-    monkeypatch.setattr("requests.utils.getproxies", read_proxies)
-    monkeypatch.setattr(
-        "requests.utils.proxy_bypass", lambda host: urllib.request.proxy_bypass_environment(host, read_proxies())
-    )
+    monkeypatch.setattr(urllib.request, "getproxies", read_proxies)
+    monkeypatch.setattr(urllib.request, "proxy_bypass", lambda _host: read_proxies())
 
 
 @pytest.mark.usefixtures("remote_from_a_mac")
@@ -734,7 +744,7 @@ def test_system_proxy_settings_are_not_read_and_the_ca_bundle_is(certificate, mo
 
 
 @pytest.mark.usefixtures("remote_from_a_mac")
-@pytest.mark.parametrize("no_proxy", ["", "127.0.0.0/8"])
+@pytest.mark.parametrize("no_proxy", ["", "127.0.0.0/8", "example.com, 127.0.0.1", "*"])
 def test_proxy_variables_are_used(no_proxy, monkeypatch):
     with ScriptedServer(in_turn(METADATA)) as proxy, ScriptedServer(in_turn(METADATA)) as server:
         monkeypatch.setenv("http_proxy", proxy.url)
@@ -811,13 +821,23 @@ def test_a_refused_prefetch_leaves_the_question_to_its_caller():
 
 
 @pytest.mark.usefixtures("remote_from_a_mac")
-def test_a_login_in_netrc_is_sent(tmp_path, monkeypatch, certificate):
-    (tmp_path / "netrc").write_text("machine 127.0.0.1 login a password b")
-    monkeypatch.setenv("NETRC", str(tmp_path / "netrc"))
-    ca_cert = str(certificate("here")[0])
-    with ScriptedServer(in_turn(METADATA), certificate("here")) as server, opened(server, ca_cert=ca_cert) as vault:
-        assert vault.exists(["events/1"])
-        assert server.requests[0].headers["Authorization"] == "Basic YTpi"
+def test_a_proxy_needs_no_scheme_and_gets_its_login(monkeypatch):
+    with ScriptedServer(in_turn(METADATA)) as proxy, ScriptedServer(in_turn(METADATA)) as server:
+        monkeypatch.setenv("all_proxy", proxy.url.replace("http://", "a:%40b@"))
+        with opened(server) as vault:
+            assert vault.exists(["events/1"])
+        assert proxy.requests[0].headers["proxy-authorization"] == f"Basic {base64.b64encode(b'a:@b').decode()}"
+
+
+@pytest.mark.usefixtures("remote_from_a_mac")
+@pytest.mark.parametrize("proxy", ["socks5://a:s3cret@127.0.0.1:1", "http://a:s3cret@127.0.0.1:port"])
+def test_an_unusable_proxy_is_named_without_its_password(proxy, monkeypatch):
+    monkeypatch.setenv("http_proxy", proxy)
+    with ScriptedServer(in_turn(METADATA)) as server, opened(server) as vault:
+        with pytest.raises(OptionError, match="or the proxy in the environment") as caught:
+            vault.exists(["events/1"])
+        assert not server.requests
+    assert "s3cret" not in "".join(traceback.format_exception(caught.value))
 
 
 def count_failed_attempts(server, timeout=60, **options):
@@ -951,7 +971,11 @@ def test_a_scheduled_rotation_does_not_delay_the_hosts_of_another_vault(clock):
 def resolve_to(monkeypatch, *nodes):
     """Give the vault's name the addresses of these nodes, always in this order."""
     addresses = [(socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.0.1", node.port)) for node in nodes]
-    monkeypatch.setattr(socket, "getaddrinfo", lambda *_arguments: addresses)
+    resolve = socket.getaddrinfo
+    monkeypatch.setattr(
+        socket, "getaddrinfo", lambda host, *more: addresses if host == "localhost" else resolve(host, *more)
+    )
+    monkeypatch.setattr(ScriptedServer, "url", property(lambda node: f"http://localhost:{node.port}"))
 
 
 @pytest.mark.parametrize("health", [SEALED, (474, {}), (501, {}), (530, {})])

@@ -12,7 +12,7 @@ import threading
 from types import SimpleNamespace
 
 import pytest
-import requests
+import urllib3
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers.server_errors import (
     translate_errors,
@@ -22,7 +22,7 @@ OPTIONS = SimpleNamespace(url="https://vault.example.com", verify=True)
 
 
 def test_a_connection_that_is_closed_during_the_handshake_is_retried():
-    with socket.create_server(("127.0.0.1", 0)) as listener, requests.Session() as session:
+    with socket.create_server(("127.0.0.1", 0)) as listener, urllib3.PoolManager(retries=False) as pools:
 
         def close_after_client_hello():
             connection, _address = listener.accept()
@@ -31,13 +31,12 @@ def test_a_connection_that_is_closed_during_the_handshake_is_retried():
 
         server = threading.Thread(target=close_after_client_hello)
         server.start()
-        session.trust_env = False
-        with pytest.raises(requests.ConnectionError), translate_errors(OPTIONS):
-            session.get(f"https://127.0.0.1:{listener.getsockname()[1]}", timeout=60)
+        with pytest.raises(urllib3.exceptions.ProtocolError), translate_errors(OPTIONS):
+            pools.request("GET", f"https://127.0.0.1:{listener.getsockname()[1]}", timeout=60)
         server.join()
 
 
 def test_the_report_of_debian_12s_python_is_recognized():
     error = ssl.SSLZeroReturnError(6, "TLS/SSL connection has been closed (EOF) (_ssl.c:992)")
-    with pytest.raises(requests.ConnectionError, match="the connection was closed"), translate_errors(OPTIONS):
-        raise requests.exceptions.SSLError(error)
+    with pytest.raises(urllib3.exceptions.ProtocolError, match="the connection was closed"), translate_errors(OPTIONS):
+        raise urllib3.exceptions.SSLError(error)

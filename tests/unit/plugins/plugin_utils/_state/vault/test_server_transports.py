@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Both transports send the same requests, and report a broken response as an outage."""
+"""The transport quotes its requests, and reports a broken response as an outage."""
 
 from __future__ import annotations
 
@@ -10,13 +10,12 @@ import socket
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-import requests
+import urllib3
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers.server_tls import SharedContext
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers.server_transports import (
-    DirectTransport,
-    HvacTransport,
     Request,
+    Transport,
 )
 
 RESPONSE = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
@@ -30,11 +29,10 @@ def listener():
         yield listening
 
 
-@pytest.fixture(params=["direct", "hvac"])
-def transport(request, listener):
+@pytest.fixture
+def transport(listener):
     url = f"http://127.0.0.1:{listener.getsockname()[1]}/base"
-    tls = SharedContext(True, None)
-    created = DirectTransport(url, tls) if request.param == "direct" else HvacTransport(url, tls, {}, None)
+    created = Transport(url, SharedContext(True, None))
     yield created
     created.close()
 
@@ -69,5 +67,5 @@ def test_a_connection_that_the_server_has_closed_is_replaced(transport, listener
     [b"", RESPONSE[:-1], b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n", b"SSH-2.0\r\n"],
 )
 def test_an_incomplete_response_is_an_outage(transport, listener, response):
-    with pytest.raises((requests.ConnectionError, requests.exceptions.ChunkedEncodingError)):
+    with pytest.raises(urllib3.exceptions.ProtocolError):
         exchange(transport, listener, response)
