@@ -15,17 +15,18 @@ import pytest
 import yaml
 from manual import people_guide
 from manual.page_shell import Shell
+from manual.tutorial import read_blocks, read_sections
 from plays import story
 
 pytestmark = [pytest.mark.full, pytest.mark.needs("libnss3-tools")]
 
+CA_SECTION = "Choose a CA"
+
 
 def write_inventory(scene: story.Scene) -> None:
-    """Write the vault, agents and issuer that the page assumes."""
+    """Write the vault and the agents that the page assumes, and the page's CA."""
     root = scene.folder
-    ca_files = ("-keyout", root / "ca.key", "-out", root / "ca.pem")
-    ca_content = ("-subj", "/CN=Example CA", "-days", "3650", "-addext", "keyUsage=critical,keyCertSign,cRLSign")
-    story.openssl("req", "-x509", "-newkey", "rsa:3072", "-noenc", *ca_files, *ca_content)
+    (ca_variables,) = read_blocks(people_guide.PAGE, CA_SECTION, "yaml")
     station = {
         "ansible_connection": "local",
         "ansible_python_interpreter": sys.executable,
@@ -33,13 +34,7 @@ def write_inventory(scene: story.Scene) -> None:
         "keyops_state_dir": str(root / "state"),
         "keyops_vault": {"path": str(scene.vault_path), "create": True},
         "keyops_recovery_groups": scene.groups(),
-        "keyops_issuer": {
-            "authority": {
-                "key": str(root / "ca.key"),
-                "certificate": str(root / "ca.pem"),
-                "crl_url": "http://ca.example.com/ca.crl",
-            }
-        },
+        **yaml.safe_load(people_guide.adapt(ca_variables, root)),
     }
     (root / "inventory.yml").write_text(yaml.safe_dump({"all": {"hosts": {"station": station}}}))
 
@@ -53,4 +48,7 @@ def test_old_mail_opens_after_a_lost_device(tmp_path: Path) -> None:
             agent.approve(scene.vault_path, request_id, "1001")
 
     with closing(Shell(tmp_path, {**os.environ, "ANSIBLE_NOCOLOR": "1"})) as shell:
-        people_guide.follow(shell, tmp_path, tmp_path / "ca.pem", approve)
+        shell.follow(read_sections(people_guide.PAGE)[CA_SECTION])
+        people_guide.follow(shell, tmp_path, tmp_path / "srv/ca/ca.pem", approve)
+
+    assert list(tmp_path.glob("srv/ca/ca-records/*/crl.der"))
