@@ -9,6 +9,7 @@ import os
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from pathlib import PurePosixPath
 
 from ..._protocol import host_retirement as protocol
 from ..usage import untrusted_files
@@ -65,21 +66,17 @@ def classify(paths: Iterable[str]) -> dict[str, str]:
     """Return the kind of storage of each file. A directory that this host exports is a network share too."""
     table = read_table()
     exports = [_decode_octal_escapes(line.split()[0]) for line in _read_lines(_EXPORTS) if line.strip()]
-    return {path: _classify(os.path.realpath(path), table, exports) for path in paths}
+    return {path: _classify(PurePosixPath(os.path.realpath(path)), table, exports) for path in paths}
 
 
-def _classify(path: str, table: Sequence[Mount], exports: Sequence[str]) -> str:
-    above = {mount.point: mount for mount in table if _is_within(path, mount.point)}  # a later mount hides an earlier
+def _classify(path: PurePosixPath, table: Sequence[Mount], exports: Sequence[str]) -> str:
+    above = {mount.point: mount for mount in table if path.is_relative_to(mount.point)}  # a later one hides an earlier
     if not above:
         return protocol.OTHER_VOLUME
     mount = above[max(above, key=len)]
-    if mount.file_system in _SHARED_FILE_SYSTEMS or any(_is_within(path, directory) for directory in exports):
+    if mount.file_system in _SHARED_FILE_SYSTEMS or any(path.is_relative_to(directory) for directory in exports):
         return protocol.NETWORK_SHARE
     return protocol.SYSTEM_VOLUME if mount.point in _SYSTEM_MOUNT_POINTS else protocol.OTHER_VOLUME
-
-
-def _is_within(path: str, directory: str) -> bool:
-    return path == directory or path.startswith(directory.rstrip("/") + "/")
 
 
 def _read_lines(path: str) -> list[str]:
