@@ -15,7 +15,7 @@ from collections.abc import Collection, Iterable, Sequence
 
 from ..._base.errors import FormatError, record_missing_library
 from ..._base.formats import times, x509_loading
-from ..._base.formats.names import escape_controls
+from ..._base.formats.names import escape_controls, join_first
 from ..._base.formats.serial_numbers import SerialNumber
 from ..._base.fs import safe_directories, safe_files
 from ..._base.messages import Message
@@ -73,11 +73,9 @@ def explain(records: Records, certificates: Sequence[x509.Certificate], ca_certi
     for certificate in certificates[:_MAX_NAMED]:
         subject = escape_controls(certificate.subject.rfc4514_string())
         names.append(f"serial {SerialNumber(certificate.serial_number)} ({subject})")
-    if len(certificates) > _MAX_NAMED:
-        names.append(f"{len(certificates) - _MAX_NAMED} more")
     cause = (
         "No CRL is signed, because it would make revoked certificates valid again: the vault notes the revocation of "
-        f"{', '.join(names)}, which the CA's records lack"
+        f"{join_first(names, _MAX_NAMED, total=len(certificates))}, which the CA's records lack"
     )
     ca_directory = os.path.realpath(os.path.dirname(ca_certificate))
     copy = offer("copy the last published CRL to", "restore_crl", path=ca_directory)
