@@ -34,6 +34,7 @@
       keyops.lifecycle.key_import:
         path: "{{ keyops_import_dir }}"
         list: "{{ keyops_import_list }}"
+        encoding: "{{ keyops_import_encoding | default(omit, true) }}"
         report: >-
           {{ keyops_import_report | default('keyops-import-' ~ inventory_hostname ~ '.csv', true) }}
         recovery_groups: "{{ keyops_recovery_groups }}"

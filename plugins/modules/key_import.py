@@ -35,6 +35,12 @@ options:
         C(Name <address>). A key whose owner is a placeholder, such as C(#N/A), is reported and not archived.
     type: path
     required: true
+  encoding:
+    description:
+      - The encoding of a O(list) that is not Unicode, such as V(cp1250), V(cp1252), V(cp850) or V(mac_roman).
+      - UTF-8, UTF-16 and UTF-32 need no option. No other encoding is guessed, so a row that cannot be read is reported.
+    type: str
+    version_added: 2.0.0
   report:
     description: Path of a CSV report on the controller, with one row per key. It is not written in check mode.
     type: path
@@ -108,6 +114,7 @@ ARGUMENT_SPEC = {
     **option_specs.VOUCHED_CERTIFICATES,
     "path": {"type": "path", "required": True},
     "list": {"type": "path", "required": True},
+    "encoding": {"type": "str"},
     "report": {"type": "path"},
 }
 

@@ -17,6 +17,7 @@ class Options(RecoveryGroupOptions, StateDirOptions, PolicyOptions):
 
     path: str
     list: str
+    encoding: str | None
     report: str | None
     vouched_certificates: list[object]
 

@@ -51,7 +51,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     if task.step not in (protocol.PLAN.name, protocol.FACTS.name, protocol.SEAL.name, protocol.PROVE.name):
         return new_receipts.store_receipts(task)
 
-    source = import_files.read_source(task.params["path"], task.params["list"])
+    source = import_files.read_source(task.params["path"], task.params["list"], task.params["encoding"])
     if task.step == protocol.PLAN.name:
         return _plan_file_groups(source, _read_vouched(task))
 

@@ -19,7 +19,7 @@ _MAY_BE_BLANK = """
     accept_new_vault accept_rollback agent_files audit_crypttab audit_expiring_within compromise_report
     compromised_certificate compromised_host compromised_keys decision_passphrase departed_owner deposit_file
     deposit_passphrase deposit_receipt deposits destruction_certificate dismiss_bans drill_folder duty expires_in
-    find former_host host_is_gone import_report issuer known_log_problems known_lost_heads letters_dir
+    find former_host host_is_gone import_encoding import_report issuer known_log_problems known_lost_heads letters_dir
     people_add_device people_confirm people_page_text people_profile people_departures people_dir people_domains
     people_lost_device people_new_device people_passwords_to people_resend policy proof_sample rebuilt receipts
     recover_into recover_keys report_metrics_file report_title request_all request_destination request_email

@@ -24,6 +24,7 @@ argument_specs:
           - For each column, its header in the file or its key in the dictionaries. C(name) and C(email) may have a list of them.
           - The columns C(enabled), C(disabled) and C(upn) are read only if they are mapped.
           - C(date_order) is C(day_first) or C(month_first), for the dates in C(left) that end with the year.
+          - C(encoding) is that of a file which is not Unicode, such as C(cp1250), C(cp1252), C(cp850) or C(mac_roman).
         type: dict
         default: {}
         version_added: 1.5.0

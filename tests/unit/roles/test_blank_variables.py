@@ -24,8 +24,8 @@ NOT_SET = """
 """
 #: A blank is a valid value.
 ACCEPTED = """
-    agent_files audit_crypttab compromise_report drill_folder find host_is_gone issuer letters_dir policy receipts
-    report_metrics_file report_title request_all request_email state_dir status_file unfreeze
+    agent_files audit_crypttab compromise_report drill_folder find host_is_gone import_encoding issuer letters_dir
+    policy receipts report_metrics_file report_title request_all request_email state_dir status_file unfreeze
 """
 #: A blank is passed on, and a failure names the variable.
 NAMED = """

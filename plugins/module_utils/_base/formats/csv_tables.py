@@ -1,7 +1,10 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Read CSV as spreadsheets save it: in any usual encoding, with any usual delimiter, and with titles above the header.
+"""Read CSV as spreadsheets save it: with any usual delimiter, and with titles above the header.
+
+A file is Unicode unless its encoding is declared, because no code page can be told from another. What cannot be decoded
+becomes U+FFFD, so that it spoils only its own cell. The callers check each cell that they use with ``is_unreadable``.
 
 A cell may be a password, so no message quotes one.
 """
@@ -11,6 +14,7 @@ from __future__ import annotations
 import codecs
 import csv
 import io
+import json
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
@@ -23,16 +27,11 @@ _DELIMITERS = ",;\t|"
 _MAX_HEADER_LINE = 50
 #: The largest limit that the module csv accepts on every platform. The callers limit the size of the whole file.
 _MAX_CELL_LENGTH = 2**31 - 1
-#: The encodings by byte order mark. UTF-32 comes first, because its little-endian mark begins with that of UTF-16.
-_ENCODINGS_BY_BOM = {
-    codecs.BOM_UTF32_LE: "utf-32",
-    codecs.BOM_UTF32_BE: "utf-32",
-    codecs.BOM_UTF8: "utf-8-sig",
-    codecs.BOM_UTF16_LE: "utf-16",
-    codecs.BOM_UTF16_BE: "utf-16",
-}
 #: The first bytes of XLSX and ODS files, and those of XLS files and any workbook with a password.
 _WORKBOOK_SIGNATURES = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
+#: Two capitals of a code page can be valid UTF-8, as those in the Polish name Poltorak with its accents. They then read
+#: as one letter of another script within Latin capitals.
+_ACCIDENTAL_UTF8 = re.compile(r"(?<=[A-Z])[\u0340-\u07ff](?![^\WA-Z])")
 #: Matches where a formula could begin. A spreadsheet that expects another delimiter also begins a cell after that.
 _FORMULA = re.compile(r"""(^|[;,])(?=[\s"]*[=+\-@])""")
 #: The formula with which Excel keeps the leading zeros of a cell.
@@ -71,18 +70,44 @@ class Table:
     records: Iterator[Record]
 
 
-def decode_text(content: bytes) -> tuple[str, bool]:
-    """Return the text of a CSV file, and whether it is Unicode. Otherwise it is read as Windows-1252."""
+def check_encoding(encoding: str, option: str) -> None:
+    """Raise OptionError unless Python has a text encoding of this name."""
+    try:
+        b"\xff".decode(encoding, "replace")
+    except (LookupError, ValueError):
+        raise OptionError(
+            f"{option}: {encoding!r} is not a known encoding; give one such as cp1250, cp1252, cp850 or mac_roman"
+        ) from None
+
+
+def decode_text(content: bytes, encoding: str | None) -> str:
+    """Return the text of a CSV file. ``encoding`` applies unless its first bytes show that it is Unicode."""
     if content.startswith(_WORKBOOK_SIGNATURES):
         raise OptionError("it is a spreadsheet workbook; save it as CSV UTF-8")
 
-    encoding = _detect_encoding(content)
-    try:
-        return content.decode(encoding or "utf-8").lstrip("\ufeff"), True
-    except UnicodeDecodeError:
-        if encoding:
-            raise OptionError(f"it is not valid {encoding.removesuffix('-sig')}; save it as CSV UTF-8") from None
-    return content.decode("cp1252", "replace"), False
+    detected = json.detect_encoding(content)
+    if detected != "utf-8":
+        return content.decode(detected, "replace").lstrip("\ufeff")
+    if not encoding:
+        return _decode_unmarked_utf8(content)
+    if codecs.lookup(encoding).name.startswith("utf"):
+        return content.decode(encoding, "replace")
+    # A line of UTF-8 contradicts the code page, which would garble it. So only its ASCII is readable.
+    lines = content.splitlines(keepends=True)
+    return "".join(line.decode("ascii" if _has_only_utf8(line) else encoding, "replace") for line in lines)
+
+
+def is_unreadable(text: str) -> bool:
+    """Return whether a part of a text could not be decoded. NUL is what remains of UTF-16 in another encoding."""
+    return "\ufffd" in text or "\0" in text
+
+
+def explain_unreadable(subject: str, option: str) -> str:
+    """Return the cause and the remedies for unreadable text. ``option`` is what declares the list's encoding."""
+    return (
+        f"{subject} has a character that cannot be read, as in a list that is not Unicode; save the list as CSV UTF-8, "
+        f"or set {option} to the list's encoding, such as cp1250 or cp1252"
+    )
 
 
 def find_table(text: str, is_header: Callable[[list[str]], bool]) -> Table | None:
@@ -90,7 +115,7 @@ def find_table(text: str, is_header: Callable[[list[str]], bool]) -> Table | Non
     lines = io.StringIO(text.rstrip("\x1a"), newline="")
     for number, line in enumerate(islice(lines, _MAX_HEADER_LINE), start=1):
         for delimiter in _DELIMITERS:
-            if not is_header(_normalize_column_names(line.split(delimiter))):
+            if "\0" in line or not is_header(_normalize_column_names(line.split(delimiter))):
                 continue
 
             # Parse the line again as CSV, because a quoted name may contain the delimiter.
@@ -114,18 +139,13 @@ def clean_cell(cell: str) -> str:
     return formula[1] if formula else text
 
 
-def _detect_encoding(content: bytes) -> str | None:
-    """Return the encoding that a byte order mark or the zero bytes of UTF-16 indicate, or None."""
-    for byte_order_mark, encoding in _ENCODINGS_BY_BOM.items():
-        if content.startswith(byte_order_mark):
-            return encoding
+def _decode_unmarked_utf8(content: bytes) -> str:
+    return _ACCIDENTAL_UTF8.sub("\ufffd", content.decode("utf-8", "replace"))
 
-    sample = content[:64]
-    if b"\0" not in sample:
-        return None
-    zeros_at_even_offsets = sample[::2].count(0)
-    zeros_at_odd_offsets = sample[1::2].count(0)
-    return "utf-16-be" if zeros_at_even_offsets > zeros_at_odd_offsets else "utf-16-le"
+
+def _has_only_utf8(line: bytes) -> bool:
+    """Return whether a line has bytes outside ASCII, all of which are UTF-8."""
+    return not line.isascii() and _decode_unmarked_utf8(line).encode() == line
 
 
 def _parse_lines(

@@ -27,6 +27,7 @@ from ..._base.errors import (
     OptionError,
     WrongPassphrase,
 )
+from ..._base.formats import csv_tables
 from ..._base.fs import safe_files
 from ..._base.messages import Message
 from ..._base.model import PrivateKey
@@ -87,11 +88,12 @@ class ListedFile:
     problem: KeyopsError | None = None
 
 
-def read_source(path: str, list_path: str) -> ImportSource:
+def read_source(path: str, list_path: str, encoding: str | None = None) -> ImportSource:
     """Read the CSV list of PKCS#12 files to import, and match its rows to the files in the directory ``path``.
 
     Args:
         list_path: An absolute path, or one relative to the directory.
+        encoding: That of a list which is not Unicode.
 
     Raises:
         OptionError: The directory or the list cannot be read.
@@ -100,7 +102,7 @@ def read_source(path: str, list_path: str) -> ImportSource:
         raise OptionError(f"path: {path!r} is not the absolute path of a directory on this host")
     root = os.path.realpath(path)
     list_path = os.path.realpath(os.path.join(path, list_path))
-    rows, advice = import_list.read(list_path)
+    rows, advice = import_list.read(list_path, encoding)
 
     existing_names = sorted(name for name in _walk_files(root) if os.path.join(root, name) != list_path)
     names = _match_rows_to_files(rows, existing_names)
@@ -200,6 +202,8 @@ def find_unlisted_pkcs12(source: ImportSource) -> list[str]:
 def read_file(source: ImportSource, line: int) -> ListedFile:
     """Decrypt the PKCS#12 file that this line of the CSV list names. An error is returned as the file's ``problem``."""
     if line not in source.file_names:
+        if csv_tables.is_unreadable(source.rows[line].file):
+            return ListedFile(line, problem=FileMissing(import_list.explain_unreadable("the file's name")))
         return ListedFile(line, problem=FileMissing("the directory has no file of this name; correct the list"))
 
     path = source.get_path(line)
@@ -235,6 +239,8 @@ def _decrypt_pkcs12(content: bytes, row: import_list.Row) -> pkcs12_keys.Bundle:
         except WrongPassphrase:
             continue
 
+    if csv_tables.is_unreadable(row.password):
+        raise WrongPassphrase(import_list.explain_unreadable("the password"))
     if not row.password:
         raise WrongPassphrase("the file has a password; add it to the list")
     raise WrongPassphrase(

@@ -22,6 +22,7 @@ from ..._base.remedies import Remedy, offer
 _REQUIRED_COLUMNS = frozenset(("file", "password"))
 _COLUMNS = ("file", "owner", "password")
 _MAX_BYTES = 64 * 1024 * 1024
+_ENCODING_OPTION = "encoding (keyops_import_encoding)"
 
 
 @dataclass(frozen=True)
@@ -42,12 +43,14 @@ class Row:
         return [self.password, cleaned]
 
 
-def read(path: str) -> tuple[list[Row], list[Message]]:
+def read(path: str, encoding: str | None = None) -> tuple[list[Row], list[Message]]:
     """Read the CSV list of files, owners and passwords, and return its rows and advice on the file.
 
     Raises:
         OptionError: The list cannot be read, or its columns are ambiguous.
     """
+    if encoding:
+        csv_tables.check_encoding(encoding, _ENCODING_OPTION)
     try:
         existing = safe_files.read_existing(path, _MAX_BYTES, follow_links=True)
     except FileError as error:
@@ -56,7 +59,7 @@ def read(path: str) -> tuple[list[Row], list[Message]]:
         raise OptionError(f"list: {path} does not exist on this host; copy it to the host that has the PKCS#12 files")
 
     try:
-        text, is_unicode = _decode_text(existing.content)
+        text = _decode_text(existing.content, encoding)
         table = _find_table(text)
         rows = list(_parse_rows(table))
     except OptionError as error:
@@ -75,34 +78,38 @@ def read(path: str) -> tuple[list[Row], list[Message]]:
         raise message.build_error(OptionError)
 
     advice = []
-    if not is_unicode:
-        cause = f"list: {path}: it is not UTF-8 and was read as Windows-1252"
-        advice.append(Message("import-list-not-utf8", cause, place=path))
     if existing.mode & stat.S_IROTH and _can_everyone_reach(path):
         cause = f"list: {path}: it has passwords, and its mode lets every user read it"
         advice.append(Message("import-list-world-readable", cause, Remedy("Run chmod o-r on it"), place=path))
     return rows, advice
 
 
+def explain_unreadable(subject: str) -> str:
+    """Return the cause and the remedies for a part of the list that could not be decoded."""
+    return csv_tables.explain_unreadable(subject, _ENCODING_OPTION)
+
+
 def _can_everyone_reach(path: str) -> bool:
     return all(directory.stat().st_mode & stat.S_IXOTH for directory in Path(path).resolve().parents)
 
 
-def _decode_text(content: bytes) -> tuple[str, bool]:
-    """Return the text of the CSV file, and whether it is in Unicode."""
+def _decode_text(content: bytes, encoding: str | None) -> str:
     if content.startswith(b"$ANSIBLE_VAULT"):
         raise OptionError("it is encrypted with ansible-vault, which the host cannot read; decrypt it on the host")
 
-    return csv_tables.decode_text(content)
+    return csv_tables.decode_text(content, encoding)
 
 
 def _find_table(text: str) -> csv_tables.Table:
     table = csv_tables.find_table(text, set(_REQUIRED_COLUMNS).issubset)
     if table is None:
-        raise OptionError(
+        cause = (
             "it has no header with the columns file and password; add a first line that names its columns, such as "
             "file,password or file,owner,password"
         )
+        if csv_tables.is_unreadable(text):
+            cause = f"{explain_unreadable('it')}. As it is read now, {cause}"
+        raise OptionError(cause)
     if any(table.columns.count(column) > 1 for column in _COLUMNS):
         raise OptionError(f"the header in line {table.header_line} has file, owner or password twice; rename one")
     return table

@@ -9,9 +9,10 @@ import re
 from collections.abc import Iterable, Iterator
 
 from ..._base.errors import FormatError, OptionError
-from ..._base.formats import names
+from ..._base.formats import csv_tables, names
 from ..._pki.keys import certificate_parts, der
 from ..._pki.usage.key_evidence import CertificateFacts
+from . import import_list
 
 _ALTERNATIVE_NAMES = "2.5.29.17"
 _EMAIL_ADDRESS = "1.2.840.113549.1.9.1"
@@ -62,14 +63,22 @@ def choose_owner(owners_by_line: dict[int, str], certificates: Iterable[Certific
 def _parse_owner(cell: str, line: int) -> str:
     """Return the owner in a cell of the list: the address of ``Name <address>`` in lower case, or else the whole cell.
 
-    A placeholder is refused: all its keys would belong to one owner, and be recovered together.
+    A placeholder is refused: all its keys would belong to one owner, and be recovered together. So is an owner who
+    has lost letters, whose keys no request would find.
     """
+    if csv_tables.is_unreadable(cell):
+        raise OptionError(import_list.explain_unreadable(f"the owner in line {line} of the list"))
     if _PLACEHOLDER.fullmatch(cell):
         raise OptionError(
             f"the owner in line {line} of the list is a spreadsheet error or a placeholder, such as #N/A; enter the "
             "owner, or empty the cell to use the certificate's address"
         )
     if not _BRACKETED_ADDRESS.search(cell):
+        if "?" in cell:
+            raise OptionError(
+                f"the owner in line {line} of the list has a question mark, which programs write for a letter that "
+                "their encoding lacks; correct the owner, and save the list as CSV UTF-8"
+            )
         return cell
 
     words = _WORD_SEPARATOR.split(cell.lower())

@@ -17,14 +17,14 @@ from dataclasses import dataclass
 
 from ..._base import messages, process_pool
 from ..._base.errors import EvidenceNotReadable, KeyopsError, OptionError
-from ..._base.formats import canonical
+from ..._base.formats import canonical, csv_tables
 from ..._base.messages import Message
 from ..._base.remedies import offer
 from ..._pki.keys import identity
 from ..._pki.usage import directory_certificates, vouched_certificates
 from ..._pki.usage.key_evidence import CertificateFacts
 from ..._protocol.key_import import FileGroup
-from . import import_files, import_owners
+from . import import_files, import_list, import_owners
 from .examined_keys import describe_unexamined
 from .import_files import ImportSource
 
@@ -164,6 +164,8 @@ def _search_unlisted_files(source: ImportSource) -> directory_certificates.Findi
         hint = ""
         if lines_without_file:
             hint = f". These lines of the list name no file: {_join_truncated(lines_without_file)}"
+        if any(csv_tables.is_unreadable(row.file) for row in source.rows.values()):
+            hint += f". {import_list.explain_unreadable('The name of a listed file')}"
         raise OptionError(
             f"list: {len(unlisted)} PKCS#12 file(s) in {source.root} are not in the list, and may show that a listed "
             f"key signs: {_join_truncated(unlisted)}. Add them, with an empty password if it is unknown, or move them "

@@ -163,12 +163,6 @@ ENTRIES = (
         "a passphrase of its own",
     ),
     Entry(
-        "import-list-not-utf8",
-        Kind.PROBLEM,
-        "An import's list is not UTF-8 and was read as Windows-1252, so keys may be archived for misspelt owners",
-        "Save it as CSV UTF-8",
-    ),
-    Entry(
         "import-list-world-readable",
         Kind.PROBLEM,
         "An import's list has the passwords of keys, and every user of its host can read it",

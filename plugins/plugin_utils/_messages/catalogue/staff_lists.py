@@ -10,12 +10,6 @@ from .entry import Entry, Kind
 
 ENTRIES: tuple[Entry, ...] = (
     Entry(
-        "list-not-unicode",
-        Kind.PROBLEM,
-        "The list of people is not UTF-8 and was read as Windows-1252, so names may be certified wrongly",
-        "Save it as CSV UTF-8",
-    ),
-    Entry(
         "list-cut-off",
         Kind.PROBLEM,
         "The last row of the list of people looks cut off",

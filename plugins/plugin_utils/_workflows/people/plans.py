@@ -99,6 +99,8 @@ def plan(wanted: Wanted, observed: Observed) -> Plan:
     listed = {row.normalized_id for row in wanted.staff.rows}
     listed.update(normalize(mistake.person_id) for mistake in wanted.staff.mistakes)
     listed.update(map(normalize, wanted.staff.outsiders))
+    if wanted.staff.has_unreadable_id:  # that row may be anyone's, so nobody has vanished
+        listed.update(_list_own_ids(observed))
 
     plans = {}
     vanished = []
@@ -131,6 +133,12 @@ def needs_row(person: Person, observed: Observed) -> bool:
         if any(key.not_after > observed.timestamp and key.key_id not in ended for key in delivery.keys):
             return True
     return False
+
+
+def _list_own_ids(observed: Observed) -> list[str]:
+    """Return the normalized IDs of the people whom no other station serves."""
+    people = observed.people.by_id.values()
+    return [person.normalized_id for person in people if person.station not in observed.other_stations]
 
 
 def _explain_newer_note(path: str) -> Failure:

@@ -16,9 +16,10 @@ from collections.abc import Collection
 from typing import NamedTuple
 
 from ....module_utils._base.errors import OptionError
+from ....module_utils._base.formats import csv_tables
 from ....module_utils._base.formats.names import escape_controls
 from ..._items import purpose_names
-from . import mail_domains, staff_dates
+from . import mail_domains, staff_columns, staff_dates
 from .profiles import PROFILES
 
 #: ub-common-name (RFC 5280 appendix A.1). Some CAs count bytes.
@@ -196,6 +197,8 @@ def _read_texts(column: str, cell: object) -> list[str]:
             remedy = "give a date, or no value" if column == "left" else "put it in quotes"
             raise OptionError(f"{column}: {str(value)[:80]!r} is not text; {remedy}")
         text = unicodedata.normalize("NFC", str(value)).strip()
+        if csv_tables.is_unreadable(text):
+            raise OptionError(csv_tables.explain_unreadable(f"{column}: it", staff_columns.ENCODING_OPTION))
         if _FORMULA_ERROR.fullmatch(text):
             raise OptionError(f"{column}: it has the spreadsheet's error {text}; correct the cell")
         texts.append(text)
@@ -207,8 +210,6 @@ def _check_text(column: str, text: str) -> None:
         raise OptionError(f"{column}: it has more than {_MAX_NAME_LENGTH} characters; shorten it")
     if escape_controls(text) != text:
         raise OptionError(f"{column}: {text!r} has a line break or another control character; remove that")
-    if "\ufffd" in text:
-        raise OptionError(f"{column}: {text!r} has lost a character; correct it, and save the list as CSV UTF-8")
 
 
 def _check_count(column: str, values: list[str]) -> None:

@@ -18,7 +18,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from ....module_utils._base.errors import OptionError
-from ....module_utils._base.formats import names
+from ....module_utils._base.formats import csv_tables, names
 from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import offer
 
@@ -27,11 +27,14 @@ REQUIRED = ("id", "name", "email")
 STATUSES = ("enabled", "disabled")
 DEPARTURES = ("left", *STATUSES)
 _ALL = (*REQUIRED, *DEPARTURES, "former_owners", "profile", "upn")
-#: The only key of the mapping that is not a column.
 DATE_ORDER = "date_order"
+ENCODING = "encoding"
+ENCODING_OPTION = f"{ENCODING} in {VARIABLE}"
+#: The keys of the mapping that are not columns.
+SETTINGS = (DATE_ORDER, ENCODING)
 DAY_FIRST = "day_first"
 _DATE_ORDERS = (DAY_FIRST, "month_first")
-_KEYS = (*_ALL, DATE_ORDER)
+_KEYS = (*_ALL, *SETTINGS)
 _JOINABLE = ("name", "email")
 _MAX_LISTED_HEADERS = 60
 _MAX_HEADER_LENGTH = 100
@@ -97,12 +100,16 @@ def read_mapping(written: object) -> Columns:
     if not isinstance(written, Mapping):
         raise OptionError(f"{VARIABLE}: it must be a dictionary, like {{id: EmployeeID}}")
 
-    mapping = {}
+    mapping: dict[str, tuple[str, ...]] = {}
     for column, value in written.items():
         if column not in _KEYS:
             raise OptionError(
                 f"{VARIABLE}: {column!r} is not one of {', '.join(_KEYS)}; write, for example, id: HEADER"
             )
+        if column == ENCODING:
+            csv_tables.check_encoding(str(value), f"{VARIABLE}: {ENCODING}")
+            mapping[column] = (str(value),)
+            continue
         if column == DATE_ORDER and value not in _DATE_ORDERS:
             raise OptionError(f"{VARIABLE}: {DATE_ORDER} must be {' or '.join(_DATE_ORDERS)}")
         headers = tuple(value) if isinstance(value, (list, tuple)) else (value,)

@@ -24,7 +24,7 @@ from typing import Any
 
 from ....module_utils._base import remedies
 from ....module_utils._base.errors import FileError, OptionError
-from ....module_utils._base.formats import names, times
+from ....module_utils._base.formats import csv_tables, names, times
 from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import Remedy
 from ....module_utils._protocol.common import RemedyRow
@@ -97,6 +97,11 @@ class StaffList:
     has_departures: bool = True
     domains: Collection[str] = ()
     outsiders: Sequence[str] = ()
+
+    @property
+    def has_unreadable_id(self) -> bool:
+        """Whether the ID of a row could not be decoded, so that the row may be anyone's."""
+        return any(csv_tables.is_unreadable(mistake.person_id) for mistake in self.mistakes)
 
 
 def read(source: object, columns: object = None, domains: Collection[str] = ()) -> StaffList:
@@ -182,7 +187,7 @@ def _check_records(
     for record in records:
         row, problems = _parse_record(record, readers, today, has_domains)
         places = places_by_id[owner_spellings.normalize(record.written_id)]
-        if record.written_id and len(places) > 1:
+        if record.written_id and len(places) > 1 and not csv_tables.is_unreadable(record.written_id):
             problems.append(f"id: it is in {names.join_first(places, _MAX_LISTED)}; keep one row for each person")
         has_left = row is not None and row.left is not None and row.left < today
         refusals = [] if has_left else _list_refusals(record, today)

@@ -70,7 +70,8 @@ def read_file(path: str, mapping: Columns) -> Source:
     if existing.content.startswith(b"$ANSIBLE_VAULT"):
         raise OptionError("it is encrypted with ansible-vault; decrypt it, or list the people in an encrypted variable")
 
-    text, is_unicode = csv_tables.decode_text(existing.content)
+    (encoding,) = mapping.get(staff_columns.ENCODING, (None,))
+    text = csv_tables.decode_text(existing.content, encoding)
     table = _find_table(text, mapping)
     match = staff_columns.match(table.columns, mapping)
     if match.repeated:
@@ -82,8 +83,6 @@ def read_file(path: str, mapping: Columns) -> Source:
     records = _list_filled(_convert_csv_record(record, match.found, unmapped) for record in table.records)
 
     advice = []
-    if not is_unicode:
-        advice.append(Message("list-not-unicode", "it is not UTF-8 and was read as Windows-1252"))
     ends_with_address = table.columns[-1] in match.found["email"]
     is_incomplete = records[-1].is_short or (ends_with_address and _ends_with_partial_domain(records))
     if is_incomplete and not text.rstrip("\x1a").endswith(("\r", "\n")):
@@ -101,7 +100,7 @@ def read_dictionaries(items: Sequence[object], mapping: Columns) -> Source:
         _convert_dictionary(f"item {number}", item, mapping, unmapped) for number, item in enumerate(items, 1)
     )
     match = staff_columns.match(headers, mapping)
-    mapped = mapping.keys() - {staff_columns.DATE_ORDER}
+    mapped = mapping.keys() - set(staff_columns.SETTINGS)
     needed = ("id",) if "left" in match.found and not mapped else staff_columns.REQUIRED  # a leaver needs only an ID
     if headers and any(column not in match.found for column in needed):
         raise OptionError(staff_columns.explain_missing(headers, mapping))
@@ -125,10 +124,15 @@ def _find_table(text: str, mapping: Columns) -> csv_tables.Table:
     """Return the table with all required and mapped columns, or raise OptionError with the likeliest header."""
     if table := csv_tables.find_table(text, lambda cells: not staff_columns.match(cells, mapping).missing):
         return table
+    headers: list[str] = []
     for is_header in (staff_columns.resembles_header, staff_columns.may_be_header):
         if table := csv_tables.find_table(text, is_header):
-            raise OptionError(staff_columns.explain_missing(table.headers, mapping))
-    raise OptionError(staff_columns.explain_missing([], mapping))
+            headers = table.headers
+            break
+    cause = staff_columns.explain_missing(headers, mapping)
+    if csv_tables.is_unreadable("".join(headers) or text):
+        cause = f"{csv_tables.explain_unreadable('it', staff_columns.ENCODING_OPTION)}. As it is read now, {cause}"
+    raise OptionError(cause)
 
 
 def _list_filled(records: Iterable[Record]) -> list[Record]:

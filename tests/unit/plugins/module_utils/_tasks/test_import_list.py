@@ -10,6 +10,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
+from key_files import list_encodings
 from plays import problem_ends
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
@@ -24,8 +25,8 @@ TEXT = 'file,owner,password\na.pfx,Jörg,"s3cret,;""€"\nb.pfx,,007\n'
 ROWS = [("a.pfx", "Jörg", 's3cret,;"€'), ("b.pfx", "", "007")]
 SEMICOLONS = 'File;Owner;Password\r\na.pfx;Jörg;"s3cret,;""€"\r\nb.pfx;;007\r\n'
 FORMS = {
-    **{name: TEXT.encode(name) for name in ("utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "cp1252")},
-    "Excel in Germany": SEMICOLONS.encode("cp1252"),
+    **{name: TEXT.encode(name) for name in ("utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32")},
+    "Excel in Germany": SEMICOLONS.encode("utf-8-sig"),
     "sep=": f"sep=;\r\n{SEMICOLONS}".encode("utf-8-sig"),
     "Unicode text": SEMICOLONS.replace(";", "\t").replace(",\t", ",;").encode("utf-16"),
     "classic Mac": TEXT.replace("\n", "\r").encode(),
@@ -38,9 +39,9 @@ FORMS = {
 }
 
 
-def read(tmp_path: Path, content: bytes) -> list[import_list.Row]:
+def read(tmp_path: Path, content: bytes, encoding: str | None = None) -> list[import_list.Row]:
     (tmp_path / "list.csv").write_bytes(content)
-    return import_list.read(str(tmp_path / "list.csv"))[0]
+    return import_list.read(str(tmp_path / "list.csv"), encoding)[0]
 
 
 @pytest.mark.parametrize("form", FORMS)
@@ -112,6 +113,7 @@ def test_other_owners_are_kept_as_written(cell: str) -> None:
     "cell",
     [
         *("#N/A", "#REF!", "#NAME?", "#DIV/0!", "#NV", "#ЗНАЧ!", "#####", "Err:502", "N/A", "NULL", "0", "-", "?"),
+        "?ukasz",
         *("Anna <anna@example.com>; Ben <ben@example.com>", "anna@example.com, Ben <ben@example.com>"),
     ],
 )
@@ -131,7 +133,6 @@ def test_a_cell_without_one_owner_is_reported_by_its_line(cell: str) -> None:
         b"file,owner,password,password\na.pfx,anna,s3cret,s3cret\n",
         b"file,owner,password\na.pfx,anna,s3cret,s3cret\n",
         b'file,owner,password\na.pfx,anna,"s3cret\nb.pfx,ben,s3cret\n',
-        b"\xef\xbb\xbffile,owner,password\na.pfx,anna,s3cret\xff\n",
         b"PK\x03\x04s3cret",
         b"$ANSIBLE_VAULT;1.1;AES256\n",
     ],
@@ -142,19 +143,26 @@ def test_what_is_ambiguous_is_refused_without_quoting_it(tmp_path: Path, content
     assert "s3cret" not in str(caught.value).replace(str(tmp_path), "")
 
 
-def test_a_list_in_a_dos_code_page_is_read_and_fails_the_run_until_it_is_utf8(tmp_path):
-    path = tmp_path / "list.csv"
-    text = "file,owner,password\na.pfx,Jürgen,x\n"
-    path.write_bytes(text.encode("cp850"))
-    path.chmod(0o600)
+@pytest.mark.parametrize("mark", ["", "\ufeff"])
+@pytest.mark.parametrize("encoding", list_encodings.UNICODE)
+def test_unicode_needs_no_declaration(tmp_path: Path, encoding: str, mark: str) -> None:
+    rows = read(tmp_path, f"{mark}file,owner,password\nSøren.pfx,Łukasz,Ærø\n".encode(encoding))
+    assert rows == [import_list.Row(2, "Søren.pfx", "Łukasz", "Ærø")]
 
-    def read_list():
-        rows, found = import_list.read(str(path))
-        assert [row.file for row in rows] == ["a.pfx"]
-        messages.report(*found)
 
-    run = problem_ends.call(read_list)
-    problem_ends.check("import-list-not-utf8", run, "CSV UTF-8", lambda _problem: path.write_bytes(text.encode()))
+@pytest.mark.parametrize(("encoding", "name"), list_encodings.NAMES_IN_CODE_PAGES)
+def test_an_owner_in_a_code_page_is_refused_until_it_is_declared(tmp_path: Path, encoding: str, name: str) -> None:
+    content = f"file,owner,password\na.pfx,{name},{name}\n".encode(encoding)
+    (row,) = read(tmp_path, content)
+    with pytest.raises(OptionError, match=r"the owner in line 2 .*CSV UTF-8, or set encoding"):
+        import_owners.choose_owner({row.line: row.owner}, [])
+
+    assert read(tmp_path, content, encoding) == [import_list.Row(2, "a.pfx", name, name)]
+
+
+def test_an_unknown_encoding_is_refused(tmp_path: Path) -> None:
+    with pytest.raises(OptionError, match=r"keyops_import_encoding.*'ANSI' is not a known encoding"):
+        read(tmp_path, TEXT.encode(), "ANSI")
 
 
 def test_a_list_that_every_user_can_read_is_a_problem():

@@ -389,3 +389,36 @@ def test_a_dual_use_key_is_a_problem_until_it_is_taken_out(office: Office) -> No
         "move their files",
         lambda _problem: take_out_last_row(office),
     )
+
+
+def save_in_code_page(office: Office) -> str:
+    """Write the list as Excel does in Western Europe, and return its path."""
+    path = office.host.folder / "cp1252.csv"
+    path.touch(0o600)
+    path.write_text(office.archive.write_list().read_text("utf-8-sig"), "cp1252")
+    return str(path)
+
+
+def test_an_owner_that_is_not_unicode_holds_back_only_its_key(office: Office) -> None:
+    office.add("a.pfx", owner="Søren")
+    office.add("b.pfx", owner="ben")
+    path = save_in_code_page(office)
+
+    assert office.run(list=path)["error_class"] == "ImportIncomplete"
+    assert "not Unicode" in office.column("reason")[0]
+    assert list(office.owners().values()) == ["ben"]
+
+    office.run(list=path, encoding="cp1252")
+    assert sorted(office.owners().values()) == ["Søren", "ben"]
+
+
+@pytest.mark.parametrize(("name", "password"), [("a.pfx", "s3cret-Ærø"), ("Ærø.pfx", "s3cret")])
+def test_a_file_or_password_that_is_not_unicode_names_that_cause(office: Office, name: str, password: str) -> None:
+    office.add(name, password=password)
+    path = save_in_code_page(office)
+
+    with pytest.raises(errors.KeyopsError, match="not Unicode") as caught:
+        office.run(list=path)
+    assert "s3cret" not in str(caught.value).replace(str(office.host.folder), "")
+
+    assert office.run(list=path, encoding="cp1252")["counts"]["archived"] == 1

@@ -29,11 +29,6 @@ def read(path, content, domains=()):
     return problem_ends.call(lambda: messages.report(*staff_list.read(str(path), domains=domains).advice))
 
 
-def test_a_list_in_a_code_page_fails_until_it_is_saved_as_utf8(path):
-    run = read(path, TEXT.encode("cp1252"))
-    problem_ends.check("list-not-unicode", run, "CSV UTF-8", lambda _problem: path.write_bytes(TEXT.encode()))
-
-
 def test_garbled_names_fail_until_the_list_is_exported_as_unicode(path):
     run = read(path, TEXT.encode("ascii", "replace"))
     problem_ends.check("garbled-names", run, "as Unicode", lambda _problem: path.write_bytes(TEXT.encode()))

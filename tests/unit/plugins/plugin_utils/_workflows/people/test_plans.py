@@ -293,6 +293,21 @@ def test_row_with_a_mistake_has_not_vanished_and_holds_back_nobody(company):
     assert (plan.vanished, list(plan.mistakes), list(list_started(plan))) == ([], ["007"], ["8"])
 
 
+@pytest.mark.parametrize("written_id", ["007", "007\xa0"])
+def test_row_that_is_not_unicode_revokes_nothing_and_stops_no_departure_or_order(company, tmp_path, written_id):
+    path = tmp_path / "staff.csv"
+    rows = [f"{written_id},Søren,{ANNA.addresses[0]},{PAST}", f"8,{BEN.name},{BEN.addresses[0]},{PAST}"]
+    path.write_text("\n".join(["id,name,email,left", *rows]), "cp1252")
+    staff = staff_list.read(str(path))
+    company.rows, company.mistakes = staff.rows, staff.mistakes
+
+    plan = company.plan()
+    assert (plan.vanished, len(plan.mistakes)) == ([], 1)
+    assert plan.people["007"].after == plan.people["007"].before
+    assert plan.people["8"].after.left
+    assert (company.get_key_id(BOTH[0]), KEY_COMPROMISE) in list_revocations(company.plan({"007": Cause.LOST_DEVICE}))
+
+
 @pytest.mark.parametrize(("left", "has_left"), [(PAST, True), (datetime.date(2030, 1, 1), False)])
 def test_departure_counts_from_the_day_after_its_date(company, left, has_left):
     company.rows[0] = replace(ANNA, left=left)

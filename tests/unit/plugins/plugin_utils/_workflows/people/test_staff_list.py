@@ -11,6 +11,7 @@ import datetime
 from pathlib import Path
 
 import pytest
+from key_files import list_encodings
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.people import staff_list
@@ -21,12 +22,12 @@ CELLS = {"id": "007", "name": "Anna Müller", "email": "anna@example.com"}
 BEN = {"id": "8", "name": "Ben", "email": "ben@example.com"}
 
 
-def read(tmp_path: Path, text: str, encoding: str = "utf-8") -> StaffList:
+def read(tmp_path: Path, text: str, encoding: str = "utf-8", columns: dict | None = None) -> StaffList:
     (tmp_path / "staff.csv").write_bytes(text.encode(encoding))
-    return staff_list.read(str(tmp_path / "staff.csv"))
+    return staff_list.read(str(tmp_path / "staff.csv"), columns)
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-be", "cp1252"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-be", "utf-32-le"])
 @pytest.mark.parametrize(
     "text",
     [
@@ -39,7 +40,72 @@ def read(tmp_path: Path, text: str, encoding: str = "utf-8") -> StaffList:
 def test_every_form_gives_the_same_person(tmp_path: Path, text: str, encoding: str) -> None:
     staff = read(tmp_path, text, encoding)
     assert (staff.rows, staff.mistakes) == ([ANNA], [])
-    assert len(staff.advice) == (encoding == "cp1252")
+    assert not staff.advice
+
+
+def build_list(name: str) -> str:
+    """Return a list with this name in a used cell of the row 1, and in an unused cell of the row 2."""
+    return f"id,name,email,manager\r\n1,{name},a@example.com,\r\n2,Ben,ben@example.com,{name}\r\n"
+
+
+@pytest.mark.parametrize("mark", ["", "\ufeff"])
+@pytest.mark.parametrize("encoding", list_encodings.UNICODE)
+def test_unicode_needs_no_declaration(tmp_path: Path, encoding: str, mark: str) -> None:
+    staff = read(tmp_path, mark + build_list("Łukasz Søren Ærø"), encoding)
+    assert [row.name for row in staff.rows] == ["Łukasz Søren Ærø", "Ben"]
+
+
+@pytest.mark.parametrize(("encoding", "name"), list_encodings.NAMES_IN_CODE_PAGES)
+def test_a_code_page_is_a_mistake_of_its_rows_until_it_is_declared(tmp_path: Path, encoding: str, name: str) -> None:
+    staff = read(tmp_path, build_list(name), encoding)
+    (mistake,) = staff.mistakes
+    assert ([row.id for row in staff.rows], mistake.person_id, staff.has_unreadable_id) == (["2"], "1", False)
+    assert "CSV UTF-8, or set encoding in keyops_people_columns" in mistake.message
+
+    staff = read(tmp_path, build_list(name), encoding, {"encoding": encoding})
+    assert [row.name for row in staff.rows] == [name, "Ben"]
+
+
+@pytest.mark.parametrize(("encoding", "names"), [("utf-8-sig", ["Łukasz"]), ("utf-16", ["Łukasz"]), ("utf-8", [])])
+def test_an_outdated_declaration_garbles_no_name(tmp_path: Path, encoding: str, names: list[str]) -> None:
+    staff = read(tmp_path, build_list("Łukasz"), encoding, {"encoding": "cp1250"})
+    assert [row.name for row in staff.rows] == [*names, "Ben"]
+
+
+@pytest.mark.parametrize("encoding", ["ANSI", "hex", "idna", "", None])
+def test_an_unknown_encoding_is_refused(tmp_path: Path, encoding: object) -> None:
+    with pytest.raises(OptionError, match=r"keyops_people_columns: encoding: .* is not a known encoding"):
+        read(tmp_path, build_list("Anna"), columns={"encoding": encoding})
+
+
+def test_ids_that_differ_in_unreadable_letters_are_no_duplicates(tmp_path: Path) -> None:
+    staff = read(tmp_path, "id,name,email\nbø,A,a@example.com\nbå,B,b@example.com\n", "cp1252")
+    assert staff.has_unreadable_id
+    assert ["keep one row" in mistake.message for mistake in staff.mistakes] == [False, False]
+
+
+def test_an_unreadable_domain_makes_no_outsider(tmp_path: Path) -> None:
+    (tmp_path / "staff.csv").write_bytes("id,name,email\n1,A,a@ærø.example\n".encode("cp1252"))
+    staff = staff_list.read(str(tmp_path / "staff.csv"), domains={"example.com"})
+    assert (len(staff.mistakes), staff.outsiders) == (1, [])
+
+
+def test_a_header_that_is_not_found_for_its_encoding_names_that_cause(tmp_path: Path) -> None:
+    with pytest.raises(OptionError, match="not Unicode"):
+        read(tmp_path, "id,Imię,email\n1,Anna,a@example.com\n", "cp1250", {"name": "Imię"})
+
+
+@pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be", "utf-32-le"])
+def test_unicode_that_its_first_letter_hides_is_refused_until_it_is_declared(tmp_path: Path, encoding: str) -> None:
+    text = "Łódź\r\n" + build_list("Łukasz")
+    with pytest.raises(OptionError, match="or set encoding"):
+        read(tmp_path, text, encoding)
+    assert read(tmp_path, text, encoding, {"encoding": encoding}).rows[0].name == "Łukasz"
+
+
+@pytest.mark.parametrize("name", ["Сергій Шевченко", "Νίκος", "李明", "PÓŁTORAK", "E\u0301MILE"])
+def test_no_name_in_utf8_is_taken_for_a_code_page(tmp_path: Path, name: str) -> None:
+    assert not read(tmp_path, build_list(name)).mistakes
 
 
 def test_a_long_cell_in_an_unused_column_is_ignored(tmp_path: Path) -> None:
@@ -121,7 +187,7 @@ def test_a_date_with_one_reading_is_accepted(text: str) -> None:
         ({"name": "#N/A"}, "spreadsheet's error"),
         ({"name": "Anna\nPassword: x"}, "control character"),
         ({"name": "Anna\u202e"}, "control character"),
-        ({"name": "M\ufffdller"}, "lost a character"),
+        ({"name": "M\ufffdller"}, "cannot be read"),
         ({"name": "a" * 201}, "more than 200"),
         ({"name": ["Anna", "Ann"]}, "2 values"),
         ({"email": "müller@example.com"}, "only ASCII"),
