@@ -322,8 +322,8 @@ breaking_changes:
   - >-
     **7b. People: a list that may be misread fails the run,** so that no leaver gets keys, and no name is certified wrongly. A row gets no keys if an unmapped
     column such as ``Enabled`` may show a departure. If earlier runs warned that a column "is not read", map it in ``keyops_people_columns``, or decline it
-    with ``enabled: []`` or ``left: []``. Correct a mapped attribute that is misspelt, or that no item has. Save the list, also that of an import, completely
-    and as CSV UTF-8. Put IDs that are numbers in quotes. Quoting an ID with leading zeros changes it, so check under which ID that person's keys are
+    with ``enabled: []`` or ``left: []``. Correct a mapped attribute that is misspelt, or that no item has. Save the list completely,
+    with all letters of its names. Put IDs that are numbers in quotes. Quoting an ID with leading zeros changes it, so check under which ID that person's keys are
     archived.
   - >-
     **7c. People: an ID or a login name does not pass to another person,** who could then get the former one's keys or access. A row that keeps none of its
@@ -353,6 +353,11 @@ breaking_changes:
     ``password_to``; existing files stay. For an ML-KEM key, add ``password_to.post_quantum_certificate`` with ``vault: true``, or give ``password``. For a
     PKCS#12 file, name each key's ``certificate``, or use ``format: pkcs8``. If a delivered certificate has none of its item's addresses, correct the CA's
     profile and obtain a new one.
+  - >-
+    **7i. People: a list that is not Unicode is no longer read as Windows-1252,** which certified Łukasz as "£ukasz". A row whose used cells are not Unicode
+    is not applied, even if it shows a departure, and the run fails after it has served the others. Save the list as CSV UTF-8, or add ``encoding: cp1252``,
+    or the list's real encoding, to ``keyops_people_columns``. The same applies to the list of ``import_keys``, with ``keyops_import_encoding``, and of
+    ``key_import``, with ``encoding``. An import also refuses an owner with a ``?``, which stands for a lost letter; correct that owner.
   - >-
     **8a. Incidents: a run passes only when nothing is left that it can check,** so a passing ``compromise`` or ``retire_host`` ends the incident. Examples
     are a key on a host or token that the run has not cleared, certificates below a stolen CA, a ``crl_file`` that lacks a revocation, and a request that a CA
