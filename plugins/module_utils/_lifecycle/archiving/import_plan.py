@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from ..._base import messages, process_pool
 from ..._base.errors import EvidenceNotReadable, KeyopsError, OptionError
 from ..._base.formats import canonical, csv_tables
+from ..._base.formats.names import join_first
 from ..._base.messages import Message
 from ..._base.remedies import offer
 from ..._pki.keys import identity
@@ -121,7 +122,7 @@ def _refuse_spellings(source: ImportSource, groups: list[FileGroup], owners: dic
         message = Message(
             "import-owner-spellings",
             f"list: {source.list_path}: nothing was archived, because {len(conflicts)} owner(s) have spellings that "
-            f"differ only in case, in the lines {_join_truncated(conflicts)}",
+            f"differ only in case, in the lines {join_first(conflicts, _MAX_NAMED_FILES)}",
             offer(
                 "Give each owner one spelling; an empty cell means the certificate's address in lower case", "correct"
             ),
@@ -163,13 +164,13 @@ def _search_unlisted_files(source: ImportSource) -> directory_certificates.Findi
         lines_without_file = [str(line) for line in source.rows if line not in source.file_names]
         hint = ""
         if lines_without_file:
-            hint = f". These lines of the list name no file: {_join_truncated(lines_without_file)}"
+            hint = f". These lines of the list name no file: {join_first(lines_without_file, _MAX_NAMED_FILES)}"
         if any(csv_tables.is_unreadable(row.file) for row in source.rows.values()):
             hint += f". {import_list.explain_unreadable('The name of a listed file')}"
         raise OptionError(
             f"list: {len(unlisted)} PKCS#12 file(s) in {source.root} are not in the list, and may show that a listed "
-            f"key signs: {_join_truncated(unlisted)}. Add them, with an empty password if it is unknown, or move them "
-            f"elsewhere{hint}"
+            f"key signs: {join_first(unlisted, _MAX_NAMED_FILES)}. Add them, with an empty password if it is unknown, "
+            f"or move them elsewhere{hint}"
         )
 
     key_directories = {source.root}
@@ -188,7 +189,7 @@ def _search_unlisted_files(source: ImportSource) -> directory_certificates.Findi
         problems = [obstacle.text for obstacle in findings.unreadable]
         raise EvidenceNotReadable(
             "path: files that are not in the list may be certificates of listed keys, and cannot be read: "
-            f"{_join_truncated(problems)}. Fix them, or move them elsewhere"
+            f"{join_first(problems, _MAX_NAMED_FILES)}. Fix them, or move them elsewhere"
         )
     return findings
 
@@ -279,11 +280,3 @@ def _build_file_group(members: list[_FileSummary], external_certificates: _Certi
     if evidence:
         group["evidence"] = evidence
     return group
-
-
-def _join_truncated(texts: list[str]) -> str:
-    """Join the first few texts with commas, and append the number of the others."""
-    joined = ", ".join(texts[:_MAX_NAMED_FILES])
-    if len(texts) > _MAX_NAMED_FILES:
-        joined += f" and {len(texts) - _MAX_NAMED_FILES} more"
-    return joined
