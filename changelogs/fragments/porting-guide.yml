@@ -322,8 +322,8 @@ breaking_changes:
   - >-
     **7b. People: a list that may be misread fails the run,** so that no leaver gets keys, and no name is certified wrongly. A row gets no keys if an unmapped
     column such as ``Enabled`` may show a departure. If earlier runs warned that a column "is not read", map it in ``keyops_people_columns``, or decline it
-    with ``enabled: []`` or ``left: []``. Correct a mapped attribute that is misspelt, or that no item has. Save the list completely,
-    with all letters of its names. Put IDs that are numbers in quotes. Quoting an ID with leading zeros changes it, so check under which ID that person's keys are
+    with ``enabled: []`` or ``left: []``. Correct a mapped attribute that is misspelt, or that no item has. Save the list completely, with all letters of
+    its names. Put IDs that are numbers in quotes. Quoting an ID with leading zeros changes it, so check under which ID that person's keys are
     archived.
   - >-
     **7c. People: an ID or a login name does not pass to another person,** who could then get the former one's keys or access. A row that keeps none of its

@@ -399,6 +399,7 @@ def save_in_code_page(office: Office) -> str:
     return str(path)
 
 
+@pytest.mark.system
 def test_an_owner_that_is_not_unicode_holds_back_only_its_key(office: Office) -> None:
     office.add("a.pfx", owner="Søren")
     office.add("b.pfx", owner="ben")
@@ -412,6 +413,7 @@ def test_an_owner_that_is_not_unicode_holds_back_only_its_key(office: Office) ->
     assert sorted(office.owners().values()) == ["Søren", "ben"]
 
 
+@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize(("name", "password"), [("a.pfx", "s3cret-Ærø"), ("Ærø.pfx", "s3cret")])
 def test_a_file_or_password_that_is_not_unicode_names_that_cause(office: Office, name: str, password: str) -> None:
     office.add(name, password=password)
