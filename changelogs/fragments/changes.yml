@@ -47,7 +47,13 @@ minor_changes:
   - >-
     status - it names a key whose new certificate the last run has refused. After a reinstall, ``status`` and the run that generates new signing keys name the
     former keys' valid certificates, with the command that revokes them.
+  - >-
+    mode - every ``mode``, and a policy's ``maximum_mode``, may be an unquoted number with one plausible meaning, such as ``0400`` or ``640``, or symbolic,
+    such as ``u=rw,g=r,o=``.
 bugfixes:
+  - >-
+    options - ``format``, ``lost`` and ``regenerate`` have the same effect in any case of letters; ``format: PKCS12`` caused a false warning. The roles
+    ``prepare``, ``schedule`` and ``vault`` accept a single string for a list of packages, duties, PKI roles or removed agents.
   - >-
     serial numbers - ``keyops_find`` and ``keyops_revoked_by_hand`` accept them as OpenSSL, Windows and the collection print them, also zero and negative
     ones. A certificate with a negative serial number can be imported into a token.

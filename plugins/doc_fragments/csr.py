@@ -176,7 +176,7 @@ options:
         default: true
       mode:
         description:
-          - Permissions of the CSR file, as a quoted octal number. Only the owner may have write permission.
+          - Permissions of the CSR file, in octal or as V(u=rw,g=r,o=). Only the owner may have write permission.
           - If omitted, a new file has mode V(0644) and an existing file keeps its mode. An existing file also keeps its
             owner and group unless O(keys[].owner) or O(keys[].group) is set, and always keeps its ACL and other
             extended attributes.

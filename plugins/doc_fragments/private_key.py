@@ -229,8 +229,8 @@ options:
         type: str
       mode:
         description:
-          - Permissions of the key file, as a quoted octal number. At most, the owner and the group may have read and
-            write access.
+          - Permissions of the key file, in octal or as V(u=rw,g=r,o=). At most, the owner and the group may have
+            read and write access.
           - If omitted, a new file has mode V(0600) and an existing file keeps its mode. An existing file also keeps its
             owner and group unless O(keys[].owner) or O(keys[].group) is set, and always keeps its ACL and other
             extended attributes. A replacement key inherits all of these from the old file.

@@ -156,8 +156,8 @@ options:
         default: true
       mode:
         description:
-          - Permissions of the key file, as a quoted octal number. They are applied to the successor before it replaces
-            the old key.
+          - Permissions of the key file, in octal or as V(u=rw,g=r,o=). They are applied to the successor before it
+            replaces the old key.
           - If omitted, the successor inherits the permissions of the old key file, limited to V(0660). If every user
             can read that file, the key is not rotated until this option is set.
         type: str

@@ -71,7 +71,7 @@ def card_certificates(
     items = []
     try:
         # The option ``format`` names the destination's kind of store.
-        card_exports = [export for export in exports if export.get("format") == "token"]
+        card_exports = [export for export in exports if str(export.get("format")).lower() == "token"]
         cards = {_identify_card(export["dest"]) for export in card_exports}
         for export in card_exports:
             certificate = export["keys"][0].get("certificate")

@@ -45,12 +45,17 @@ LIST_MISTAKE = "_mistake"
 #: The extended key usages of TLS, by name and as OIDs.
 _TLS_USAGES = ("serverAuth", "clientAuth", EXTENDED_KEY_USAGES["serverAuth"], EXTENDED_KEY_USAGES["clientAuth"])
 
-#: The options that decide which modules receive an item. Those modules normalize the others.
+#: The options that decide which modules receive an item.
 _SELECTING_OPTIONS = {
     "usage": {"type": "str", "choices": option_specs.USAGES},
     "algorithm": {"type": "str", "choices": option_specs.ALGORITHMS},
     "state": {"type": "str", "choices": key_schema.STATES, "default": "present"},
     "archive": option_specs.KEY_ON_TOKEN["archive"],
+}
+#: The other options that the controller's rules compare. The modules that receive them report an invalid value.
+_COMPARED_OPTIONS = {
+    "format": option_specs.ARCHIVED_KEYS["keys"]["options"]["format"],
+    **{name: option_specs.NEW_KEYS["keys"]["options"][name] for name in ("lost", "mode", "regenerate")},
 }
 
 
@@ -85,7 +90,7 @@ class Declaration:
 
     @property
     def options(self) -> DeclaredKey:
-        """A read-only view of the long form, with canonical ``usage``, ``algorithm``, ``state`` and ``archive``."""
+        """A read-only view of the long form, in which the options that rules compare have their canonical spelling."""
         return cast(DeclaredKey, MappingProxyType(self._parsed.options))
 
     @property
@@ -198,11 +203,9 @@ class Declaration:
     @property
     def is_for_tls(self) -> bool:
         """Whether the item asks for a TLS certificate, or has one for authentication that names no purpose."""
-        purposes = self.request.get("extended_key_usage")
+        purposes = self._list_extended_key_usages()
         if not purposes:
             return self.usage == "authentication" and (self.has_request or self.certificate is not None)
-        if not isinstance(purposes, (list, tuple)):
-            purposes = str(purposes).split(",")
         return any(purpose in _TLS_USAGES for purpose in purposes)
 
     @property
@@ -213,9 +216,7 @@ class Declaration:
     @property
     def is_unverified_server(self) -> bool:
         """Whether this is a TLS server's key, and its item neither has ``verify`` nor sets it to false."""
-        purposes = self.request.get("extended_key_usage") or ["serverAuth"]
-        if not isinstance(purposes, (list, tuple)):
-            purposes = str(purposes).split(",")
+        purposes = self._list_extended_key_usages() or ["serverAuth"]
         is_for_server = "serverAuth" in purposes or EXTENDED_KEY_USAGES["serverAuth"] in purposes
         is_end_entity = self.usage != "certificate_signing"  # a CA's purposes only limit what it issues
         return self.is_for_tls and is_for_server and is_end_entity and not (self.declines_checks or self.has_verify)
@@ -239,6 +240,12 @@ class Declaration:
     def has_trust_files(self) -> bool:
         """Whether the key is to exist, and has ``ca_file`` or ``crl_file``."""
         return bool(self.written.get("ca_file") or self.written.get("crl_file")) and self.is_present
+
+    def _list_extended_key_usages(self) -> list[Any]:
+        """Return the CSR's extended key usages in their canonical spelling."""
+        usages = self.request.get("extended_key_usage") or []
+        usages = _normalize("extended_key_usage", {"type": "list", "elements": "str"}, usages)
+        return list(usages) if isinstance(usages, (list, tuple)) else [usages]
 
     def choose_issuer(self, default: object) -> object:
         """Return the item's unvalidated option ``issuer``, or else ``default``."""
@@ -267,7 +274,7 @@ class Declaration:
 
     def to_item(self) -> dict[str, Any]:
         """Return the long form in the user's own spelling, as filters return it."""
-        spelled = {name: self.written[name] for name in _SELECTING_OPTIONS if name in self.written}
+        spelled = {name: self.written[name] for name in _SELECTING_OPTIONS | _COMPARED_OPTIONS if name in self.written}
         if self.has_purpose:  # it has chosen the usage
             spelled.pop("usage", None)
         return {**self.options, **spelled}
@@ -323,7 +330,19 @@ def _parse(written: Mapping[str, Any]) -> _Parsed:
     except OptionError as error:
         mistake = str(error)
 
+    compared = {
+        name: _normalize(name, _COMPARED_OPTIONS[name], written[name]) for name in _COMPARED_OPTIONS if name in written
+    }
     try:
-        return _Parsed(short_form.expand({**written, **selectors}), mistake)
+        return _Parsed(short_form.expand({**written, **selectors, **compared}), mistake)
     except OptionError as error:
         return _Parsed(dict(written), mistake or str(error))
+
+
+def _normalize(name: str, option: Mapping[str, Any], value: object) -> Any:
+    """Return an option's value in its canonical spelling. An invalid one stays, for its module to refuse."""
+    try:
+        normalized, _advice = typed.read({name: dict(option)}, {name: value})
+    except OptionError:
+        return value
+    return normalized[name]

@@ -23,7 +23,7 @@ from ...module_utils._base.option_specs import ALGORITHMS
 from ...module_utils._pki.keys import pem
 from ...module_utils._pki.usage.usages import EXTENDED_KEY_USAGES
 from ...module_utils._protocol.common import ArgumentSpec
-from . import typed_times
+from . import typed_modes, typed_times
 
 _LINE_ENDS = "\r\n"
 _SURROGATE = re.compile("[\ud800-\udfff]")
@@ -78,7 +78,7 @@ _KINDS = {kind.lower(): kind for kind in ("DNS", "email", "IP", "URI", "UPN", "o
 _DIGESTS = ("request_id", "freeze_id", "key_id", "key_ids", "digest", "fingerprint")
 _OWNERS = ("key_owner", "former_owner", "expected_owner")
 #: The string options for which an unquoted number is unambiguous.
-_NUMBERS = ("owner", "group", "mode", "limit")
+_NUMBERS = ("owner", "group", "limit")
 #: Free text, and names of existing objects: surrounding spaces are harmless there, or part of the name.
 _FREE_TEXT = ("reason", "title", "public_key", "src", "files", "places")
 #: Text that only people read. An unquoted number there must not delay the response to an incident.
@@ -123,6 +123,8 @@ def read_single(option: ArgumentSpec, value: Any, name: str) -> Any:
         return value
     if "choices" in option:
         return _read_choice(option, value, name, short_name)
+    if short_name == "mode" and isinstance(value, (str, int)):
+        value = typed_modes.read(value, name)
     return _read_text(kind, _convert_to_string(value, name, short_name), name, short_name)
 
 
@@ -178,8 +180,6 @@ def _convert_to_string(value: Any, name: str, short_name: str) -> str:
         if len(value) == 1 and kind == "dictionary":
             remedy = "; put it in quotes, or remove the space after the colon"
         raise OptionError(f"{name}: it must be a string, not a {kind}{remedy}")
-    if short_name == "mode" and isinstance(value, int):
-        return _read_mode(value, name)
     if isinstance(value, (bool, int, float)) and short_name not in (*_NUMBERS, *typed_times.PERIODS):
         if short_name not in _COMMENTS:
             raise OptionError(explain_unquoted(name, value))
@@ -203,20 +203,6 @@ def refuse_numeric_owner(owner: object, variables: Mapping[str, object]) -> None
     written = variables.get("keyops_key_owner")
     if isinstance(written, (int, float)) and owner == str(written):
         raise OptionError(explain_unquoted("keyops_key_owner", written))
-
-
-def _read_mode(value: int, name: str) -> str:
-    """Return the octal digits of an unquoted file mode such as 640.
-
-    YAML reads an unquoted 0640 as 416, which would be another mode. A number is therefore accepted only if it is a
-    plausible mode: the group has no more permissions than the owner, and others no more than the group.
-    """
-    digits = str(value)
-    if re.fullmatch("[0-7]{3,4}", digits):
-        owner, group, others = (int(digit) for digit in digits[-3:])
-        if not (group & ~owner or others & ~group):
-            return digits
-    raise OptionError(f"{name}: without quotes, YAML reads it as {value}; write it like '{value:04o}'")
 
 
 def _read_text(kind: str, text: str, name: str, short_name: str) -> str:

@@ -122,7 +122,7 @@ def _read_single(kind: str, value: object, definition: Schema) -> object:
     if kind == "algorithms" and isinstance(value, str):
         normalized = _read_algorithm(value)
     elif kind == "mode":
-        normalized = _read_mode(value)
+        normalized = _read_as_option("mode", value, type="str")
     elif kind in _SIMILAR_OPTIONS:
         option, spec = _SIMILAR_OPTIONS[kind]
         normalized = _read_as_option(option, value, **spec)
@@ -141,14 +141,6 @@ def _read_algorithm(text: str) -> str:
     dashed = re.sub(r"^ml(?=kem|dsa)", "ml-", dashed)
     dashed = re.sub(r"^(rsa|ml-kem|ml-dsa)(?=[0-9])", r"\1-", dashed)
     return f"{_read_as_option('algorithm', dashed, choices=ALGORITHMS)}{suffix}"
-
-
-def _read_mode(value: object) -> object:
-    """Return a file mode as four digits."""
-    mode = _read_as_option("mode", value, type="str")
-    if isinstance(mode, str) and len(mode) == 3:
-        return f"0{mode}"
-    return mode
 
 
 def _read_choice(option: str, value: object, definition: Schema) -> object:

@@ -9,7 +9,7 @@
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_cards
   # The option format names the destination's kind of store.
-  when: __keyops_sent_exports | selectattr('format', 'defined') | selectattr('format', 'eq', 'token') | length > 0
+  when: __keyops_sent_exports | selectattr('format', 'defined') | map(attribute='format') | map('lower') | select('eq', 'token') | length > 0
 
 - name: Write a receipt for each card
   ansible.builtin.template:

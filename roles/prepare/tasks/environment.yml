@@ -26,7 +26,7 @@
 - name: Install python-pkcs11
   ansible.builtin.include_tasks: wheels.yml
   vars:
-    __keyops_pip_arguments: "{{ keyops_token_libraries }}"
+    __keyops_pip_arguments: "{{ [keyops_token_libraries] | flatten }}"
     # A play that has not asked for the library may install it in a later task.
     __keyops_pip_may_fail: "{{ not keyops_has_tokens | bool }}"
   when: __keyops_needs_pkcs11 | bool and __keyops_pkcs11.rc | default(1) != 0

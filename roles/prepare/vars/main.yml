@@ -26,7 +26,7 @@ __keyops_distributions:
 
 # openSUSE and SLES have the libraries once for each Python.
 __keyops_python_version: "{{ ansible_facts.python.version.major }}{{ ansible_facts.python.version.minor }}"
-__keyops_libraries: "{{ keyops_packages | default(__keyops_distributions[ansible_facts.pkg_mgr].packages[:1]) }}"
+__keyops_libraries: "{{ [keyops_packages | default(__keyops_distributions[ansible_facts.pkg_mgr].packages[:1])] | flatten }}"
 __keyops_sharing_package: "{{ __keyops_distributions[ansible_facts.pkg_mgr].packages[1] }}"
 __keyops_sharing_library: pycryptodomex>=3.11,<4
 __keyops_sharing_probe: import Cryptodome.Protocol.SecretSharing
@@ -40,8 +40,8 @@ __keyops_wheels_on_host: "{{ __keyops_token_venv }}/wheels"
 
 # The defaults are Debian's names. Elsewhere venv is part of Python.
 __keyops_token_packages: >-
-  {{ keyops_token_packages | reject('eq', 'python3-venv') | map('regex_replace', '^softhsm2$', 'softhsm') | list
-     if ansible_facts.pkg_mgr in ['dnf', 'dnf5', 'zypper', 'apk'] else keyops_token_packages }}
+  {{ [keyops_token_packages] | flatten | reject('eq', 'python3-venv') | map('regex_replace', '^softhsm2$', 'softhsm') | list
+     if ansible_facts.pkg_mgr in ['dnf', 'dnf5', 'zypper', 'apk'] else [keyops_token_packages] | flatten }}
 __keyops_venv_packages: "{{ ['python3-venv'] if ansible_facts.pkg_mgr == 'apt' else [] }}"
 __keyops_environment_packages: "{{ __keyops_token_packages if keyops_has_tokens | bool else __keyops_venv_packages }}"
 

@@ -5,7 +5,7 @@
 - name: Install cron
   ansible.builtin.package:
     name: >-
-      {{ keyops_schedule_packages | map('regex_replace', '^cron$', 'cronie') | list
+      {{ [keyops_schedule_packages] | flatten | map('regex_replace', '^cron$', 'cronie') | list
          if ansible_facts.pkg_mgr in ['dnf', 'dnf5', 'zypper', 'apk'] else keyops_schedule_packages }}
     state: present
   when:

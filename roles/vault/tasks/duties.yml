@@ -11,7 +11,7 @@
   vars:
     # The secret IDs of all AppRoles except the destroyer's have the same lifetime.
     __keyops_vault_long_lived_roles: >-
-      {{ (keyops_vault_duties | reject('eq', 'destroyer') | list
+      {{ (__keyops_vault_duties | reject('eq', 'destroyer') | list
           + keyops_vault_agents | map(attribute='agent_id') | map('regex_replace', '^', 'agent-') | list)
          | map('regex_replace', '^', 'auth/' ~ keyops_vault_auth_mount ~ '/role/' ~ keyops_vault_prefix ~ '-') | list }}
 

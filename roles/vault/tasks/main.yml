@@ -19,12 +19,12 @@
       must be 64 hexadecimal digits.
     quiet: true
   vars:
-    ids: "{{ keyops_vault_agents | map(attribute='agent_id') | list + keyops_vault_removed_agents | default([]) }}"
+    ids: "{{ keyops_vault_agents | map(attribute='agent_id') | list + __keyops_vault_removed_agents }}"
 
 - name: Validate keyops_vault_pki_roles
   ansible.builtin.assert:
     that:
-      - keyops_vault_pki_roles.keys() | difference(keyops_vault_duties) | length == 0
+      - keyops_vault_pki_roles.keys() | difference(__keyops_vault_duties) | length == 0
       - keyops_vault_pki_roles.values() | flatten | reject('match', word ~ '(/' ~ word ~ ')+$') | length == 0
     fail_msg: >-
       keyops_vault_pki_roles must map duties from keyops_vault_duties to lists of MOUNT/ROLE, such as pki/mail for the role mail of the PKI engine at pki.

@@ -89,6 +89,7 @@ HOSTS: dict[str, tuple[str, dict, list[str] | str]] = {
     "cron": ("dnf", JOBS, "no package absent"),
     "old-systemd": ("dnf", TIMERS, "this host has systemd 239"),
     "own": ("pacman", {"keyops_packages": ["python-cryptography"]}, ["python-cryptography"]),
+    "one-string": ("pacman", {"keyops_packages": "python-cryptography"}, ["python-cryptography"]),
     "unknown": ("pacman", {}, "List the packages for cryptography and pycryptodomex in keyops_packages"),
     "no-repository": ("dnf", {"keyops_packages": ["absent"]}, "no package absent. On RHEL and its derivatives"),
     "other-python": ("apt", {"python": "/bin/false"}, "Set ansible_python_interpreter"),

@@ -88,7 +88,7 @@ _TRANSPORT = {
     "agents-list": ("names in the place of a number", {"minimum_agents": ["a"]}, "minimum_agents"),
     "groups-empty-name": ("an empty name", {"allowed_recovery_groups": [""]}, "allowed_recovery_groups[0]"),
     "layer-yes": ("YAML's yes", {"post_quantum_layer": True}, "post_quantum_layer"),
-    "mode-number": ("YAML's 0640 without quotes", {"maximum_mode": 416}, "maximum_mode"),
+    "mode-number": ("a number that may be 0500 or 0764", {"maximum_mode": 500}, "maximum_mode"),
     "mode-two-digits": ("two digits", {"maximum_mode": "64"}, "maximum_mode"),
     "mode-decimal": ("no octal digits", {"maximum_mode": "0690"}, "maximum_mode"),
     "owner-number": ("a user's number", {"owners": [0]}, "owners[0]"),

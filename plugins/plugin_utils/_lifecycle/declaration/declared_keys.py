@@ -27,7 +27,7 @@ from ....module_utils._protocol.common import ArgumentSpec
 from ....module_utils._stores.age import item_options as age_options
 from ..._certificates import issuers
 from ..._certificates.issuer_kinds import registry
-from ..._items import declarations, key_schema, refused_items, typed
+from ..._items import declarations, key_schema, refused_items, typed, typed_values
 from ..._items.declarations import Declaration
 from . import option_hints
 
@@ -341,8 +341,7 @@ def _derive_generation_options(item: Declaration) -> ModuleItem:
     # The CSR of a key that may be destroyed is evidence of its usage.
     may_destroy = item.is_absent or item.options.get("regenerate", "fail") not in ("never", "fail")
     if may_destroy and request.get("path"):
-        given: object = item.options.get("certificates") or []
-        certificates = given if isinstance(given, (list, tuple)) else [given]
+        certificates = typed_values.read_list({}, item.options.get("certificates") or [], "certificates")
         options["certificates"] = [*certificates, request["path"]]
 
     # Such a store decides at generation whether a nonsigning key can be archived, and signs the key's CSR only then.

@@ -240,6 +240,6 @@ class RotationItems:
 
 def _keep_key(item: Declaration) -> Declaration:
     """Return an item with which the generation replaces no key."""
-    if item.written.get("regenerate") not in REPLACING_VALUES:
+    if item.options.get("regenerate") not in REPLACING_VALUES:
         return item
     return Declaration({**item.written, "regenerate": "fail"})

@@ -21,6 +21,7 @@ from ..._ansible.managed_host import ManagedHost, Placement
 from ..._ansible.outcomes import Outcome
 from ..._certificates.key_facts import Criteria
 from ..._custody.archive import lost_keys
+from ..._items import typed_values
 from ..._state.ledger.holders import Sharers
 from ..operations import archiving, isolation
 from ..operations.batch_connection import BatchConnection
@@ -220,7 +221,7 @@ class RotationState:
             is_unarchivable=self.items.is_unarchivable(key),
             is_archived=self.items.is_archived(key),
             replaces_lost=self.items.get_declaration(key).options.get("lost") == "replace",
-            is_always_regenerated=self.items.get_declaration(key).written.get("regenerate") == "always",
+            is_always_regenerated=self.items.get_declaration(key).options.get("regenerate") == "always",
         )
         if key in self.awaiting_ca:
             options = replace(options, issuer_id=_NEW_CA)
@@ -333,7 +334,8 @@ class RotationState:
             self.mark_replaced(key, "waiting")
             return
         if not self.progress.of(key).is_stopped:
-            names = self.items.get_declaration(key).request.get("subject_alt_name") or ()
+            written = self.items.get_declaration(key).request.get("subject_alt_name") or []
+            names = typed_values.read_list({}, written, "subject_alt_name")
             self.diff += rotation_diffs.build(self.items.rotated[key], self.planned[key].row, names)
         self.mark_replaced(key, "rotated")
 

@@ -232,7 +232,7 @@ def _report_ignored_regenerate(state: RotationState) -> None:
     if state.scope.allows(UpkeepStep.REGENERATE):
         return
     for item in state.items.declared:
-        value = item.written.get("regenerate")
+        value = item.options.get("regenerate")
         if value in REPLACING_VALUES:
             key = escape_controls(item.key.partition("?")[0])
             cause = f"{key}: apply ignores regenerate: {value}, and replaces a key only when it is due"
@@ -345,7 +345,7 @@ def _list_refusals(state: RotationState, context: Context, keys: Collection[str]
 
 def _may_be_new(state: RotationState, item: Declaration) -> bool:
     is_missing = item.key not in state.planned or state.planned[item.key].row["key_id"] is None
-    return is_missing or item.written.get("regenerate") in REPLACING_VALUES
+    return is_missing or item.options.get("regenerate") in REPLACING_VALUES
 
 
 def _archive_further(state: RotationState, items: Sequence[key_archive.KeyItem], outcome: PassOutcome) -> None:

@@ -221,7 +221,7 @@ def is_archived(key_id: str | None, vault: ObservedVault | None) -> bool | None:
 def read_declared_mode(key: ObservedKey) -> int | None:
     """Return the file mode that the inventory specifies for a private key.
 
-    Return None if there is none, or if the modules would reject it, such as 384 (0600 without quotes).
+    Return None if there is none, or if the modules would reject it.
     """
     text = str(key.declared.options.get("mode"))
     if not _MODE.fullmatch(text):

@@ -30,7 +30,7 @@ from ....module_utils._pki.keys import post_quantum
 from ....module_utils._protocol.common import TaskResult
 from ..._ansible import misspelt_variables, task_messages, variable_names
 from ..._ansible.wrapper_variables import VarsFile
-from ..._items import declarations, typed_values
+from ..._items import declarations, typed, typed_values
 from . import hidden_lists
 
 #: The maximum number of hosts or keys in one message.
@@ -261,7 +261,7 @@ def check_card_algorithms(host: Host) -> None:
         return
 
     for export in _list_dictionaries(host.evaluated("keyops_exports")):
-        if export.get("format") != "token":  # an option of key_export
+        if str(export.get("format")).lower() != "token":  # an option of key_export
             continue
         for exported in _list_dictionaries(export.get("keys")):
             key = str(exported.get("key"))
@@ -278,7 +278,7 @@ def _list_dictionaries(value: object) -> list[Mapping[str, Any]]:
 def is_strict(host: Host) -> bool:
     """Return whether a host enables ``keyops_strict``, with which it does not start if it has a mistake."""
     is_named = "keyops_strict" in host.variables
-    return is_named and str(host.evaluated("keyops_strict")).lower() in ("true", "yes", "on", "1")
+    return is_named and typed.is_true(host.evaluated("keyops_strict"))
 
 
 def _describe_cut_value(hosts: Iterable[Host]) -> Message:

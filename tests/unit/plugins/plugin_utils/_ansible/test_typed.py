@@ -134,8 +134,16 @@ TABLE: dict[str, list[tuple[str, Taken | Warned | Refused]]] = {
     "private_key keys.owner": [("0", Taken("0"))],
     "the audit owner": [(text, Taken("root")) for text in ("0", '"0"', "root")],
     "the audit group": [("0", Taken("root"))],
-    "private_key keys.mode": [("640", Taken("640")), ("'0640'", Taken("0640"))],
-    "csr keys.mode": [(text, Refused(f"'{text}'")) for text in ("0644", "0600", "0660", "0444", "0755")],
+    "private_key keys.mode": [
+        *(
+            (text, Taken(f"0{text[-3:]}"))
+            for text in ("0400", "0440", "0600", "0640", "0660", "400", "440", "600", "640")
+        ),
+        *((text, Taken("0640")) for text in ("'0640'", "'640'", "0o640", "'u=rw,g=r,o='", "'a=,ug=r,u=rw'")),
+        *((text, Refused("in quotes")) for text in ("500", "0604", "04600", "yes", "0")),
+        *((text, Refused("former mode")) for text in ("u=rw", "go-rwx", "'u=rw,go=,g+r'")),
+    ],
+    "csr keys.mode": [(text, Taken(f"0{text[-3:]}")) for text in ("0644", "0444", "644", "444")],
     "private_key keys.key": [('"/etc/keyops/mail.key\\n"', Refused("mail.key\\n"))],
     "private_key keys.passphrase": [('"a secret "', Taken("a secret "))],
     "a new key passphrase": [(text, Refused("passphrase")) for text in ('"a long secret "', '"a long secret\\n"')],

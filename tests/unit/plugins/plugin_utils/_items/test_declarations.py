@@ -42,6 +42,18 @@ def test_rules_receive_declarations_and_create_none():
     assert rules == of_inventory | {"key_entries.py", "new_keys.py"}
 
 
+def test_rules_see_the_spelling_that_modules_see():
+    written = {"format": "PKCS12", "lost": "Replace", "regenerate": "Full-Idempotence", "mode": 0o400}
+    options = Declaration({**ITEM, **written}).options
+    assert [options[name] for name in written] == ["pkcs12", "replace", "full_idempotence", "0400"]
+    assert Declaration({**ITEM, "lost": "never"}).options["lost"] == "never"
+
+
+def test_extended_key_usages_may_be_one_string():
+    item = Declaration({"key": "/www.key", "request": {"extended_key_usage": "codeSigning, serverauth"}})
+    assert item.is_for_tls and item.is_unverified_server
+
+
 def test_a_declaration_is_frozen():
     declared = Declaration(ITEM)
     with pytest.raises(dataclasses.FrozenInstanceError):

@@ -39,6 +39,8 @@ def load(text: str) -> policy_loading.Policy:
         ("required_recovery_groups", "['Legal, Oslo']", ("Legal, Oslo",)),
         ("minimum_threshold", "'3'", 3),
         ("maximum_mode", "640", "0640"),
+        ("maximum_mode", "0640", "0640"),
+        ("maximum_mode", "0777", "0777"),
         ("maximum_mode", "'600'", "0600"),
         ("originator_usage_period", "2 years", "2y"),
         ("certificate_max_validity", "398 Days", "398d"),
@@ -89,7 +91,7 @@ def test_no_spelling_releases_a_signing_key(section: str, rule: str) -> None:
     [
         "archive_retention: 18m",
         "archive_retention: 730",
-        "maximum_mode: 0640",
+        "maximum_mode: 500",
         "algorithms: ''",
         "algorithms: P-256+",
         "encrypted_file: false",
