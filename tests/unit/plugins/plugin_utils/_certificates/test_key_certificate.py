@@ -386,10 +386,11 @@ def test_a_certificate_that_has_ended_or_is_cut_off_is_replaced(case: Certified,
 def test_a_refused_certificate_is_kept_and_not_ordered_again(case: Certified) -> None:
     """It is for clients, and the CSR for a server."""
     refused = case.issue("tls", GOOD["tls"][0], "extendedKeyUsage=clientAuth")
-    serial = story.openssl("x509", "-noout", "-serial", stdin=refused.encode()).decode()[7:]
+    printed = story.openssl("x509", "-noout", "-serial", stdin=refused.encode()).decode()
+    serial = f"{int(printed[7:], 16):x}"
     with pytest.raises(CertificateRefused):
         case.run(case.item("tls", issued=refused, issuer_id="one"))
-    (kept,) = case.host.folder.glob(f"**/refused/{int(serial, 16):x}-*.pem")
+    (kept,) = case.host.folder.glob(f"**/refused/{serial}-*.pem")
     assert kept.read_text() == refused
     events = len(inspect_vault(case.host.vault_path).events())
     for check_mode in (True, False):
