@@ -331,8 +331,8 @@ def export_keystore(estate, *options, password=PASSWORD):
     ("options", "cause"),
     [
         (("-nokeys",), "no private key"),
-        (("-keypbe", "camellia-256-cbc"), "the cipher 1.2.392.200011.61.1.1.1.4, which is unsupported"),
-        (("-macalg", "md5"), "MAC algorithm 1.2.840.113549.2.5"),
+        (("-keypbe", "aria-256-cbc"), r"\(ARIA\), which is unsupported; convert it"),
+        (("-macalg", "ripemd160"), "MAC algorithm 1.3.36.3.2.1"),
     ],
 )
 def test_what_is_unsupported_in_a_keystore_is_named(estate, options, cause):

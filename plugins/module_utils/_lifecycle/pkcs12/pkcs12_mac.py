@@ -14,10 +14,10 @@ import secrets
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from ..._base import call_memory
+from ..._base import call_memory, fips
 from ..._base.errors import FormatError, WrongPassphrase
 from ..._pki.keys import der
-from ..._pki.keys.containers import pkcs12_kdf
+from ..._pki.keys.containers import pbes2, pkcs12_kdf, scheme_names
 
 HMAC = "hmac"
 PBMAC1 = "pbmac1"
@@ -28,19 +28,21 @@ _SALT_SIZE = 16
 _PBMAC1 = "1.2.840.113549.1.5.14"
 _PBKDF2 = "1.2.840.113549.1.5.12"
 _HASHES = {
+    "1.2.840.113549.2.5": "md5",
     "1.3.14.3.2.26": "sha1",
     "2.16.840.1.101.3.4.2.4": "sha224",
     "2.16.840.1.101.3.4.2.1": "sha256",
     "2.16.840.1.101.3.4.2.2": "sha384",
     "2.16.840.1.101.3.4.2.3": "sha512",
-}
-_HMACS = {
-    "1.2.840.113549.2.7": "sha1",
-    "1.2.840.113549.2.9": "sha256",
-    "1.2.840.113549.2.10": "sha384",
-    "1.2.840.113549.2.11": "sha512",
+    "2.16.840.1.101.3.4.2.5": "sha512_224",
+    "2.16.840.1.101.3.4.2.6": "sha512_256",
+    "2.16.840.1.101.3.4.2.7": "sha3_224",
+    "2.16.840.1.101.3.4.2.8": "sha3_256",
+    "2.16.840.1.101.3.4.2.9": "sha3_384",
+    "2.16.840.1.101.3.4.2.10": "sha3_512",
 }
 _NULL = der.write(der.NULL)
+_CONVERT_ELSEWHERE = f"on a machine that is not in FIPS mode, {scheme_names.CONVERT_PKCS12}"
 
 
 @dataclass(frozen=True)
@@ -65,7 +67,7 @@ def compute(content: bytes, password: str, mac: Mac) -> bytes:
 
 def _compute_pbmac1(content: bytes, password: str, mac: Mac, salt: bytes) -> bytes:
     """Return the DER MacData with a PBMAC1 of the content; ``mac`` has the hash and iteration count."""
-    hmac_algorithm = _encode_sequence(der.oid(_get_oid(_HMACS, mac.hash)), _NULL)
+    hmac_algorithm = _encode_sequence(der.oid(_get_oid(pbes2.HMAC_HASHES, mac.hash)), _NULL)
     size = _get_digest_size(mac.hash)
     key = hashlib.pbkdf2_hmac(mac.hash, password.encode("utf-8"), salt, mac.iterations, size)
 
@@ -102,7 +104,9 @@ def verify(mac_data: der.Element, content: bytes, password: str) -> Mac:
 
     expected = _read_octet_string(digest_info[1])
     for key in keys:
-        if hmac.compare_digest(hmac.digest(key, content, mac.hash), expected):
+        with fips.translate(f"a MAC with {mac.hash}", _CONVERT_ELSEWHERE, is_input_valid=True):
+            actual = hmac.digest(key, content, mac.hash)
+        if hmac.compare_digest(actual, expected):
             return mac
     raise WrongPassphrase("the password is wrong, or the file was altered")
 
@@ -110,7 +114,9 @@ def verify(mac_data: der.Element, content: bytes, password: str) -> Mac:
 def _read_classic(oid: str, fields: list[der.Element], password: str) -> tuple[Mac, Iterable[bytes]]:
     """Parse an RFC 7292 MacData; return its parameters, and lazily the MAC key for each encoding of the password."""
     if oid not in _HASHES:
-        raise FormatError(f"its MAC algorithm {oid} is unsupported; re-export it with openssl pkcs12 -macalg sha256")
+        raise FormatError(
+            f"its MAC algorithm {scheme_names.describe(oid)} is unsupported; {scheme_names.CONVERT_PKCS12}"
+        )
     iterations = fields[2].integer() if len(fields) == 3 else 1
     mac = Mac(HMAC, _HASHES[oid], iterations)
     _check_iteration_count(iterations)
@@ -136,7 +142,7 @@ def _read_pbmac1(algorithm: list[der.Element], password: str) -> tuple[Mac, Iter
     parameters = derivation[1].expect(der.SEQUENCE).children()
     hmac_oid = der.read_oid(hmac_algorithm[0])
     prf_oid = der.read_oid(parameters[-1].expect(der.SEQUENCE).children()[0])
-    if len(parameters) != 4 or hmac_oid not in _HMACS or prf_oid not in _HMACS:
+    if len(parameters) != 4 or hmac_oid not in pbes2.HMAC_HASHES or prf_oid not in pbes2.HMAC_HASHES:
         raise FormatError("the PKCS#12 file's MAC uses an unsupported key derivation")
 
     salt = _read_octet_string(parameters[0])
@@ -146,9 +152,9 @@ def _read_pbmac1(algorithm: list[der.Element], password: str) -> tuple[Mac, Iter
     if not 20 <= size <= 64:  # RFC 9879 section 9: shorter keys are weak
         raise FormatError("the PKCS#12 file's MAC has a key of an unreasonable size")
     key = call_memory.compute_once(
-        hashlib.pbkdf2_hmac, _HMACS[prf_oid], password.encode("utf-8"), salt, iterations, size
+        hashlib.pbkdf2_hmac, pbes2.HMAC_HASHES[prf_oid], password.encode("utf-8"), salt, iterations, size
     )
-    return Mac(PBMAC1, _HMACS[hmac_oid], iterations), [key]
+    return Mac(PBMAC1, pbes2.HMAC_HASHES[hmac_oid], iterations), [key]
 
 
 def _check_iteration_count(iterations: int) -> None:

@@ -17,7 +17,7 @@ from dataclasses import dataclass, field
 
 from ..._base.errors import FormatError, KeyUnreadable, WrongPassphrase, record_missing_library
 from ..._pki.keys import ber, der, pem
-from ..._pki.keys.containers import pkcs12
+from ..._pki.keys.containers import pkcs12, scheme_names
 from . import export_profiles, pkcs12_mac, pkcs12_write
 from .export_profiles import Scheme
 
@@ -95,11 +95,12 @@ def _verify_and_decrypt(data: bytes, password: str) -> DecryptedFile:
         try:
             contents = _decrypt_with_cryptography(data, password, contents, schemes)
         except WrongPassphrase as error:
+            if contents.has_unknown_scheme:
+                raise FormatError(f"a part {contents.failure}; {scheme_names.CONVERT_PKCS12}") from error
             if mac is None:
                 raise
-            raise FormatError(
-                f"the password is correct, but a part {contents.failure}; re-export it with one password and AES"
-            ) from error
+            remedy = "re-export it with one password and AES"
+            raise FormatError(f"the password is correct, but a part {contents.failure}; {remedy}") from error
     return DecryptedFile(contents, tuple(schemes), mac, is_key_rewritten)
 
 

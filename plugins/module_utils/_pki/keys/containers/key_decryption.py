@@ -13,7 +13,7 @@ from __future__ import annotations
 from ...._base import fips
 from ...._base.errors import AlgorithmUnavailable, FormatError, WrongPassphrase, record_missing_library
 from .. import der, identity, pkcs8
-from . import pbes2, pkcs12
+from . import pbe_ciphers, pbes2, pkcs12
 
 try:
     from cryptography.exceptions import UnsupportedAlgorithm
@@ -39,7 +39,7 @@ def decrypt_pkcs8(data: bytes, passphrase: str) -> pkcs8.PrivateKeyInfo:
         decrypted = pbes2.decrypt(data, passphrase)
     except pbes2.OldScheme:
         return _decrypt_legacy_scheme(data, passphrase)
-    except pbes2.UnknownScheme as scheme:
+    except pbe_ciphers.UnknownScheme as scheme:
         return _decrypt_unknown_scheme(data, passphrase, str(scheme))
 
     try:
@@ -95,7 +95,7 @@ def _decrypt_unknown_scheme(data: bytes, passphrase: str, scheme: str) -> pkcs8.
             raise AlgorithmUnavailable(fips.explain(scheme, f"if the passphrase is right, {fips.REENCRYPT}")) from error
         raise FormatError(
             f"it is encrypted with {scheme}; either this host's cryptography library does not support that, or the "
-            "passphrase is wrong. Re-encrypt it with openssl pkcs8 -topk8 -v2 aes256"
+            "passphrase is wrong. Re-encrypt it with openssl pkcs8 -topk8 -v2 aes256 -provider default -provider legacy"
         ) from error
 
 
@@ -118,7 +118,7 @@ def _decrypt_legacy_scheme(data: bytes, passphrase: str) -> pkcs8.PrivateKeyInfo
 
 
 def _decrypt_by_pycryptodome(data: bytes, passphrase: str) -> bytes | None:
-    """Decrypt PBES1 (RFC 8018 section 6.1), OpenSSL's default before 1.1, to PKCS#8; return None on failure."""
+    """Decrypt a scheme that only Cryptodome reads, such as PBES2 with AES-GCM, to PKCS#8; return None on failure."""
     try:
         from Cryptodome.IO import PKCS8
     except ImportError:  # optional; the caller reports it where it is needed

@@ -4,7 +4,7 @@
 """Encrypt and decrypt PKCS#8 EncryptedPrivateKeyInfo with PBES2 (RFC 8018 section 6.2).
 
 Only one variant is written (docs/formats.md): PBKDF2 with HMAC-SHA-256 and 600,000 iterations, and AES-256-CBC. The
-variants that OpenSSL and others write today are read. cryptography's loader is not used, because it drops the usage
+variants that OpenSSL, NSS and Java write are read. cryptography's loader is not used, because it drops the usage
 attribute. CBC is not authenticated: a wrong passphrase is detected by the padding or the structure of the plaintext,
 and only a full validation proves the key (key_validation.py).
 """
@@ -14,11 +14,12 @@ from __future__ import annotations
 import hashlib
 import secrets
 from collections.abc import Callable
-from typing import Any
 
 from ...._base import call_memory, fips
 from ...._base.errors import FormatError, WrongPassphrase, record_missing_library
-from .. import der, legacy_ciphers
+from .. import der
+from . import pbe_ciphers, scheme_names
+from .pbe_ciphers import BlockCipher, UnknownScheme
 
 try:
     from cryptography.hazmat.primitives import padding
@@ -37,23 +38,50 @@ _PBES2 = "1.2.840.113549.1.5.13"
 _LEGACY_OID_PREFIXES = ("1.2.840.113549.1.5.", "1.2.840.113549.1.12.1.")
 _PBKDF2 = "1.2.840.113549.1.5.12"
 _SCRYPT = "1.3.6.1.4.1.11591.4.11"
-_HASHES = {
+#: The hash function, by the OID of its HMAC.
+HMAC_HASHES = {
+    "1.2.840.113549.2.6": "md5",
     "1.2.840.113549.2.7": "sha1",
     "1.2.840.113549.2.8": "sha224",
     "1.2.840.113549.2.9": "sha256",
     "1.2.840.113549.2.10": "sha384",
     "1.2.840.113549.2.11": "sha512",
+    "1.2.840.113549.2.12": "sha512_224",
+    "1.2.840.113549.2.13": "sha512_256",
+    "2.16.840.1.101.3.4.2.13": "sha3_224",
+    "2.16.840.1.101.3.4.2.14": "sha3_256",
+    "2.16.840.1.101.3.4.2.15": "sha3_384",
+    "2.16.840.1.101.3.4.2.16": "sha3_512",
 }
 _SHA1 = "1.2.840.113549.2.7"
 _SHA256 = "1.2.840.113549.2.9"
 _AES256 = "2.16.840.1.101.3.4.1.42"
-_TRIPLE_DES = "1.2.840.113549.3.7"
-#: The key size in bytes, by the OID of a CBC cipher.
-_CIPHERS = {"2.16.840.1.101.3.4.1.2": 16, "2.16.840.1.101.3.4.1.22": 24, _AES256: 32, _TRIPLE_DES: 24}
+_RC2 = "1.2.840.113549.3.2"
+#: The key size of RC2 in bytes, by the version in its parameters (RFC 8018 appendix B.2.3).
+_RC2_KEY_SIZES = {160: 5, 120: 8, 58: 16}
 
 
-class UnknownScheme(FormatError):
-    """The encryption scheme is not supported here, but cryptography may support it. The message names the scheme."""
+def _index_aes_ciphers() -> dict[str, BlockCipher]:
+    """Return the AES ciphers by OID. The last arc is the sum of a number for the key size and one for the mode."""
+    ciphers = {}
+    for size_arc, key_size in ((0, 16), (20, 24), (40, 32)):
+        for mode_arc, mode in ((1, "ECB"), (2, "CBC"), (3, "OFB"), (4, "CFB"), (5, "KW"), (8, "KWP")):
+            ciphers[f"2.16.840.1.101.3.4.1.{size_arc + mode_arc}"] = BlockCipher("AES", key_size, mode)
+    return ciphers
+
+
+_CIPHERS = {
+    **_index_aes_ciphers(),
+    "1.2.840.113549.3.7": BlockCipher("3DES", 24),
+    "1.2.392.200011.61.1.1.1.2": BlockCipher("Camellia", 16),
+    "1.2.392.200011.61.1.1.1.3": BlockCipher("Camellia", 24),
+    "1.2.392.200011.61.1.1.1.4": BlockCipher("Camellia", 32),
+    "1.2.410.200004.1.4": BlockCipher("SEED", 16),
+    "1.2.156.10197.1.104.2": BlockCipher("SM4", 16),
+    "1.3.14.3.2.7": BlockCipher("DES", 8),
+    "1.3.6.1.4.1.3029.1.2": BlockCipher("Blowfish", 16),
+    "1.2.840.113533.7.66.10": BlockCipher("CAST5", 16),
+}
 
 
 class OldScheme(UnknownScheme):
@@ -100,36 +128,36 @@ def decrypt(data: bytes, passphrase: str | None, limits: tuple[int, int, int] = 
     scheme_oid, parameters = _read_algorithm(scheme)
     if scheme_oid != _PBES2:
         error_class = OldScheme if scheme_oid.startswith(_LEGACY_OID_PREFIXES) else UnknownScheme
-        raise error_class(f"the scheme {scheme_oid}")
+        raise error_class(f"the scheme {scheme_names.describe(scheme_oid)}")
     if passphrase is None:
         raise WrongPassphrase("the key is encrypted; give its passphrase in the option passphrase")
 
-    kdf, cipher = _read_pair(parameters)
-    cipher_oid, iv = _read_algorithm(cipher)
-    if cipher_oid not in _CIPHERS:
-        raise UnknownScheme(f"the cipher {cipher_oid}")
-
-    derive_key = _read_kdf(kdf, _CIPHERS[cipher_oid], limits)
+    kdf, encryption = _read_pair(parameters)
+    cipher, iv = _read_cipher(encryption)
+    derive_key = _read_kdf(kdf, cipher.key_size, limits)
     password = passphrase.encode("utf-8")
     kdf_name = "scrypt" if _read_algorithm(kdf)[0] == _SCRYPT else "PBKDF2 with this salt or passphrase"
     with fips.translate(kdf_name, fips.REENCRYPT, is_input_valid=True):
         key = derive_key(password)
-    algorithm = legacy_ciphers.load_triple_des(key) if cipher_oid == _TRIPLE_DES else algorithms.AES(key)
-    return _decrypt_cbc(algorithm, iv.expect(der.OCTET_STRING).body, encrypted.expect(der.OCTET_STRING).body)
+    return pbe_ciphers.decrypt(cipher, key, iv, encrypted.expect(der.OCTET_STRING).body)
 
 
-def _decrypt_cbc(algorithm: Any, iv: bytes, encrypted: bytes) -> bytes:
-    """Decrypt in CBC mode and remove the PKCS#7 padding; raise WrongPassphrase if it is invalid."""
-    if len(iv) * 8 != algorithm.block_size:
-        raise FormatError("the encrypted key's initialisation vector has the wrong size")
-    with fips.translate(algorithm.name, fips.REENCRYPT):
-        decryptor = Cipher(algorithm, modes.CBC(iv)).decryptor()
-    unpadder = padding.PKCS7(algorithm.block_size).unpadder()
-    try:
-        padded = decryptor.update(encrypted) + decryptor.finalize()
-        return unpadder.update(padded) + unpadder.finalize()
-    except ValueError as error:
-        raise WrongPassphrase("the passphrase does not decrypt the key, or the file is damaged") from error
+def _read_cipher(algorithm: der.Element) -> tuple[BlockCipher, bytes]:
+    """Return the cipher and the IV in an AlgorithmIdentifier; raise UnknownScheme if the cipher is unsupported."""
+    oid = der.read_oid(der.read_first(algorithm.expect(der.SEQUENCE).body))
+    if oid == _RC2:
+        version, iv = _read_pair(_read_algorithm(algorithm)[1])
+        if version.integer() not in _RC2_KEY_SIZES:
+            raise UnknownScheme("the cipher RC2 with a key of other than 40, 64 or 128 bits")
+        return BlockCipher("RC2", _RC2_KEY_SIZES[version.integer()]), iv.expect(der.OCTET_STRING).body
+    if oid not in _CIPHERS:
+        raise UnknownScheme(f"the cipher {scheme_names.describe(oid)}")
+
+    cipher = _CIPHERS[oid]
+    if cipher.mode in (*pbe_ciphers.KEY_WRAP_MODES, "ECB"):
+        # These have no parameters, but Dogtag writes an unused IV there, and OpenSSL 3.0 four bytes that are not DER.
+        return cipher, b""
+    return cipher, _read_algorithm(algorithm)[1].expect(der.OCTET_STRING).body
 
 
 def _read_kdf(kdf: der.Element, key_size: int, limits: tuple[int, int, int]) -> Callable[[bytes], bytes]:
@@ -143,7 +171,7 @@ def _read_kdf(kdf: der.Element, key_size: int, limits: tuple[int, int, int]) -> 
         return _read_pbkdf2(parameters.expect(der.SEQUENCE).children(), key_size, max_iterations)
     if oid == _SCRYPT:
         return _read_scrypt(parameters.expect(der.SEQUENCE).children(), key_size, max_memory, max_parallel)
-    raise UnknownScheme(f"the key derivation {oid}")
+    raise UnknownScheme(f"the key derivation {scheme_names.describe(oid)}")
 
 
 def _read_pbkdf2(fields: list[der.Element], key_size: int, max_iterations: int) -> Callable[[bytes], bytes]:
@@ -162,12 +190,12 @@ def _read_pbkdf2(fields: list[der.Element], key_size: int, max_iterations: int) 
     if optional:
         prf = der.read_oid(optional[0].expect(der.SEQUENCE).children()[0])
 
-    if prf not in _HASHES:
-        raise UnknownScheme(f"the key derivation PBKDF2 with {prf}")
+    if prf not in HMAC_HASHES:
+        raise UnknownScheme(f"the key derivation PBKDF2 with {scheme_names.describe(prf)}")
     if not 1 <= iterations <= max_iterations:
         raise FormatError("the encrypted key asks for an unreasonable number of iterations")
     return lambda passphrase: call_memory.compute_once(
-        hashlib.pbkdf2_hmac, _HASHES[prf], passphrase, salt, iterations, key_size
+        hashlib.pbkdf2_hmac, HMAC_HASHES[prf], passphrase, salt, iterations, key_size
     )
 
 

@@ -7,19 +7,20 @@ Unencrypted parts are read without a passphrase. The MAC is not verified, becaus
 wrong passphrase is detected by the padding and the structure of the plaintext. For the same reason, the cost limits are
 far below those for key files (pbes2.py), and nothing is passed to a library that has no such limits.
 
-Supported are PBES2 with AES, which OpenSSL 3, Java and Windows write today, and the legacy PKCS#12 ciphers
+Supported are PBES2 (pbes2.py), which OpenSSL 3, NSS, Java and Windows write today, and the older schemes
 (pkcs12_ciphers.py).
 """
 
 from __future__ import annotations
 
 import contextlib
+import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
 from ...._base.errors import AlgorithmUnavailable, FormatError, WrongPassphrase
 from .. import ber, der
-from . import pbes2, pkcs12_ciphers
+from . import pbe_ciphers, pbes2, pkcs12_ciphers
 
 _DATA = "1.2.840.113549.1.7.1"
 _ENCRYPTED = "1.2.840.113549.1.7.6"
@@ -35,6 +36,9 @@ _MAX_ITERATIONS = 1_000_000
 _LIMITS = (_MAX_ITERATIONS, 64 * 1024 * 1024, 4)
 _MAX_DEPTH = 4
 _MAX_BAGS = 1000
+#: After the OID of AES key wrap with padding, OpenSSL 3.0 writes four bytes that are not valid BER.
+_INVALID_WRAP_PARAMETERS = re.compile(rb"(?<=\x06\x09\x60\x86\x48\x01\x65\x03\x04\x01[\x08\x1c\x30])\x3f\x80\0\0")
+_UNUSED_PARAMETERS = der.write(der.OCTET_STRING, bytes(2))  # of the same size
 
 
 @dataclass(frozen=True)
@@ -51,6 +55,7 @@ class Contents:
         undecrypted_sizes: The size in bytes of each SafeContents that was not decrypted; 0 if unknown.
         other_bags: The number of other bags, such as secret keys or CRLs.
         failure: Why the passphrase did not decrypt a part.
+        has_unknown_scheme: Whether ``failure`` is an unsupported algorithm, so that no passphrase would help.
     """
 
     keys: tuple[bytes, ...] = field(default=(), repr=False)
@@ -63,6 +68,7 @@ class Contents:
     undecrypted_sizes: tuple[int, ...] = ()
     other_bags: int = 0
     failure: str = "is protected by a certificate"
+    has_unknown_scheme: bool = False
 
 
 def read(data: bytes, passphrase: str | None = None, has_time_left: Callable[[], bool] = lambda: True) -> Contents:
@@ -74,7 +80,8 @@ def read(data: bytes, passphrase: str | None = None, has_time_left: Callable[[],
     Raises:
         FormatError: The data is not a valid PKCS#12 file.
     """
-    fields = der.read_sequence(ber.to_der(data))
+    repaired = _INVALID_WRAP_PARAMETERS.sub(_UNUSED_PARAMETERS, data)
+    fields = der.read_sequence(ber.to_der(repaired))
     if not 2 <= len(fields) <= 3 or fields[0].integer() != 3:
         raise FormatError("not PKCS#12")
     reader = _Reader(passphrase, has_time_left)
@@ -94,11 +101,12 @@ def read(data: bytes, passphrase: str | None = None, has_time_left: Callable[[],
         tuple(reader.undecrypted_sizes),
         reader.other_bags,
         reader.failure,
+        reader.has_unknown_scheme,
     )
 
 
 def decrypt(data: bytes, passphrase: str) -> bytes:
-    """Decrypt a DER EncryptedPrivateKeyInfo that uses PBES2 or a PKCS#12 cipher, at a bounded cost.
+    """Decrypt a DER EncryptedPrivateKeyInfo that uses PBES2 or an older scheme, at a bounded cost.
 
     Raises:
         WrongPassphrase: The passphrase is wrong.
@@ -132,6 +140,7 @@ class _Reader:
         self.undecrypted_count = 0
         self.other_bags = 0
         self.failure = Contents.failure
+        self.has_unknown_scheme = False
 
     def read_content_info(self, part: der.Element) -> None:
         """Collect the bags in one ContentInfo of the AuthenticatedSafe."""
@@ -186,17 +195,18 @@ class _Reader:
                 return der.read_first(decrypted).expect(der.SEQUENCE).whole
             except (FormatError, WrongPassphrase, AlgorithmUnavailable, ValueError, TypeError, LookupError) as error:
                 self.failure = _explain_failure(error)
+                self.has_unknown_scheme = isinstance(error, pbe_ciphers.UnknownScheme)
         self.undecrypted_count += 1
         return None
 
 
 def _explain_failure(error: Exception) -> str:
-    if isinstance(error, pbes2.UnknownScheme):
+    if isinstance(error, pbe_ciphers.UnknownScheme):
         return f"is encrypted with {error}, which is unsupported"
     if isinstance(error, AlgorithmUnavailable):
         return f"cannot be decrypted ({error})"
     if isinstance(error.__cause__, ImportError):
-        return "requires pycryptodomex"
+        return "requires pycryptodomex (role keyops.lifecycle.prepare)"
     return f"has another password, or more than {_MAX_ITERATIONS} iterations"
 
 

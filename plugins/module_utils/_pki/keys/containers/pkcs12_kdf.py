@@ -8,6 +8,7 @@ Neither hashlib nor cryptography provides it. Only the legacy ciphers and the cl
 
 from __future__ import annotations
 
+import functools
 import hashlib
 
 from ...._base import call_memory
@@ -16,8 +17,6 @@ from ...._base import call_memory
 KEY = 1
 IV = 2
 MAC = 3
-#: The block size in bytes, by hash function.
-_BLOCK_SIZES = {"sha1": 64, "sha224": 64, "sha256": 64, "sha384": 128, "sha512": 128}
 
 
 def list_encodings(passphrase: str) -> list[bytes]:
@@ -40,7 +39,7 @@ class Derivation:
         """Prepare the PKCS#12 KDF; a passphrase in bytes is already encoded."""
         self._hash_name = hash_name
         self._iterations = iterations
-        self._block_size = _BLOCK_SIZES[hash_name]
+        self._block_size = hashlib.new(hash_name, usedforsecurity=False).block_size
         password = list_encodings(passphrase)[0] if isinstance(passphrase, str) else passphrase
         self._input = self._repeat_to_block_size(salt) + self._repeat_to_block_size(password)
 
@@ -51,7 +50,7 @@ class Derivation:
         current = self._input
         while len(derived) < size:
             data = bytes([purpose]) * block_size + current
-            digest = call_memory.compute_once(_hash_repeatedly, self._hash_name, self._iterations, data)
+            digest = call_memory.compute_once(hash_repeatedly, self._hash_name, self._iterations, data)
             derived += digest
 
             addend = int.from_bytes(self._repeat_to_block_size(digest), "big") + 1
@@ -71,8 +70,10 @@ class Derivation:
         return (data * (size // len(data) + 1))[:size]
 
 
-def _hash_repeatedly(hash_name: str, iterations: int, data: bytes) -> bytes:
-    function = getattr(hashlib, hash_name)
+def hash_repeatedly(hash_name: str, iterations: int, data: bytes) -> bytes:
+    """Hash the data, and then each digest in turn. This is also PBKDF1 (RFC 8018 section 5.1)."""
+    # The named constructors are faster, but SHA-512/224 and SHA-512/256 have none.
+    function = getattr(hashlib, hash_name, functools.partial(hashlib.new, hash_name))
     digest: bytes = function(data, usedforsecurity=False).digest()
     for _round in range(1, iterations):
         digest = function(digest, usedforsecurity=False).digest()

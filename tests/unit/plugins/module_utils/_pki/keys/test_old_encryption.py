@@ -17,6 +17,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import 
 SCHEMES = (
     *("-v2 des3", "-v1 PBE-SHA1-3DES", "-v1 PBE-SHA1-2DES", "-v1 PBE-MD5-DES"),
     *("-v1 PBE-SHA1-RC2-40", "-v1 PBE-SHA1-RC2-128", "-v1 PBE-SHA1-RC4-40", "-v1 PBE-SHA1-RC4-128"),
+    *("-v1 PBE-SHA1-DES", "-v1 PBE-MD5-RC2-64", "-v1 PBE-SHA1-RC2-64", "-v2 des-cbc", "-v2 rc2-40-cbc", "-v2 rc2-cbc"),
+    *("-v2 camellia-256-cbc", "-v2 seed-cbc", "-v2 bf-cbc", "-v2 cast5-cbc", "-v2 id-aes256-wrap-pad"),
+    *("-v2 aes-128-ecb", "-v2 aes-192-ofb", "-v2 aes-256-cfb", "-v2 aes256 -v2prf hmacWithSHA512-256"),
 )
 
 
@@ -40,7 +43,7 @@ def test_what_may_only_sign_is_reported(plain, scheme, shell, tmp_path):
         file.load(data, "wrong")
 
 
-@pytest.mark.parametrize("cipher", ["camellia-256-cbc", "aria-256-cbc"])
+@pytest.mark.parametrize("cipher", ["aria-256-cbc"])
 def test_a_cipher_that_is_not_known_is_named(cipher, shell, tmp_path):
     """Some versions of the library know some of them."""
     shell(f"openssl genpkey -algorithm X25519 -out {tmp_path}/plain")

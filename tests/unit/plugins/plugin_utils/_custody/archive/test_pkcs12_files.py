@@ -268,7 +268,7 @@ def test_without_cryptodome_a_key_under_rc4_only_decrypts(
 @pytest.fixture
 def _derive_once(monkeypatch: pytest.MonkeyPatch) -> None:
     """Compute each result of the KDF once: certtool asks for 600,000 iterations, and each step reads the file."""
-    monkeypatch.setattr(pkcs12_kdf, "_hash_repeatedly", functools.cache(pkcs12_kdf._hash_repeatedly))
+    monkeypatch.setattr(pkcs12_kdf, "hash_repeatedly", functools.cache(pkcs12_kdf.hash_repeatedly))
 
 
 @pytest.mark.system

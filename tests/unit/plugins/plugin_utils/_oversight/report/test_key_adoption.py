@@ -143,7 +143,7 @@ def test_a_separate_chain_is_adopted_and_a_file_with_other_blocks_is_no_copy(etc
 def test_keystores_that_provision_would_refuse(etc, tmp_path):
     for name, extensions, more in (
         ("mail", ["keyUsage=keyAgreement"], []),
-        ("odd", TLS, ["-certpbe", "CAMELLIA-128-CBC"]),
+        ("odd", TLS, ["-certpbe", "ARIA-128-CBC"]),
     ):
         pair = issue(tmp_path / name, *extensions)
         files = ("-in", pair.certificate, "-inkey", pair.key, "-out", etc / f"{name}.p12")
