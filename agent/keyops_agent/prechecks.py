@@ -61,7 +61,7 @@ def require_cards(agent_dir: AgentDirectory) -> None:
         _require_card_library(key)
         # Imported lazily: an agent with key files needs no token code.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._base.locations import uri
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import card_logins
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import card_logins
 
         try:
             card_logins.require_token(uri.parse_key(key))

@@ -58,6 +58,9 @@ bugfixes:
     serial numbers - ``keyops_find`` and ``keyops_revoked_by_hand`` accept them as OpenSSL, Windows and the collection print them, also zero and negative
     ones. A certificate with a negative serial number can be imported into a token.
   - >-
+    Tokens - an EC key pair without an ID, as ``pkcs11-tool --keypairgen`` generates it, could not be used. Its objects are now paired by their label, once the
+    private key has proven the match. Removing an RSA key without an ID could destroy the public key object of another key without one.
+  - >-
     PKCS#12 and encrypted PKCS#8 - files with AES key wrap, as Dogtag's KRA writes them on an HSM, were refused. They are now read, and so are Camellia, SEED,
     PBES1 and further ciphers, hashes and MACs of OpenSSL, NSS and Java. A refusal names the algorithm and the commands that convert the file.
   - >-

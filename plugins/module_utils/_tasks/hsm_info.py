@@ -23,6 +23,7 @@ from .._base.messages import Message
 from .._lifecycle.key_access.leftover_notes import LeftoverNotes
 from .._lifecycle.key_access.removal_reasons import Reason
 from .._lifecycle.key_access.token_items import TOKEN_PARTS, build_token_facts_row, lock_for_logins, read_token
+from .._pki.keys import token_label_pairs
 from .._pki.tokens import capabilities, objects, probe, session
 from .._pki.tokens import library as libraries
 from .._pki.tokens.library import TokenFacts
@@ -106,7 +107,7 @@ def _inspect_token(
 
     # Testing the attributes that a card reports needs a writable session (claims.py).
     with session.opened(token, pin, writable=pin is not None) as opened:
-        row["objects"] = [_describe_object(token_object) for token_object in objects.survey(opened)]
+        row["objects"] = [_describe_object(token_object) for token_object in token_label_pairs.survey(opened)]
         if item["probe"]:
             with _reserve_test_label(facts, notes_dir) as label:
                 findings = probe.probe(opened, label)

@@ -215,7 +215,7 @@ _SIGN_LATER = """
 import importlib, json, sys
 base = "ansible_collections.keyops.lifecycle.plugins.module_utils."
 errors = importlib.import_module(base + "_base.errors")
-card_logins = importlib.import_module(base + "_pki.tokens.card_logins")
+card_logins = importlib.import_module(base + "_pki.keys.card_logins")
 uri = importlib.import_module(base + "_base.locations.uri")
 dsse = importlib.import_module(base + "_base.formats.dsse")
 asked = json.loads(sys.stdin.readline())

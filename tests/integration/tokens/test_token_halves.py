@@ -9,6 +9,7 @@ SoftHSM lets a session without a login write and destroy public objects (docs/th
 
 from __future__ import annotations
 
+import hashlib
 from pathlib import Path
 
 import pytest
@@ -79,6 +80,59 @@ def is_back(host: TokenHost, key_id: str) -> object:
     """What key_recovery takes for there."""
     item = {"key": host.store.uri("ops"), "key_id": key_id, "pin": host.pin, "extractable": False}
     return host.store.python(_IS_BACK, item=item)["told"]
+
+
+def generate_without_id(host: TokenHost, label: str, key_type: str = "EC:prime256v1") -> dict:
+    """Generate a signing key with pkcs11-tool, and return its item."""
+    assert host.tool("--keypairgen", "--key-type", key_type, "--label", label, "--usage-sign").returncode == 0
+    return host.key(label, usage="signature", algorithm=None, regenerate="never")
+
+
+def read_key_id(host: TokenHost, label: str) -> str:
+    """Return the key ID of the public key object with this label, as pkcs11-tool reads it."""
+    path = host.state.parent / "public.der"
+    assert host.tool("--read-object", "--type", "pubkey", "--label", label, "-o", str(path)).returncode == 0
+    return hashlib.sha256(path.read_bytes()).hexdigest()
+
+
+@pytest.mark.parametrize("key_type", ["EC:prime256v1", "rsa:2048"])
+def test_keys_without_ids_are_paired_by_label_and_removed_alone(host: TokenHost, key_type: str) -> None:
+    items = {label: generate_without_id(host, label, key_type) for label in "abc"}
+    key_ids = {label: read_key_id(host, label) for label in items}
+    assert [row["key_id"] for row in info(host, *items)] == list(key_ids.values())
+
+    for label in "ba":
+        answer = host.run(
+            {"key": items.pop(label)["key"], "pin": host.pin, "state": "absent", "destroy_unarchived": True}
+        )
+        assert answer.get("changed"), answer
+        assert private(host) == list(items)
+        assert host.tool("--list-objects", "--type", "pubkey").stdout.count("Public Key Object") == len(items)
+        assert all(read_key_id(host, other) == key_ids[other] for other in items)
+
+
+def test_a_label_alone_does_not_identify_a_key(host: TokenHost) -> None:
+    item = generate_without_id(host, "a")
+    generate_without_id(host, "b")
+    key_id = read_key_id(host, "a")
+    exchange(host, "a", "b", destroy=False)
+    assert [row["key_id"] for row in info(host, "a")] == [key_id]
+
+    generate_without_id(host, "c")
+    exchange(host, "c", "b")
+    assert host.run({**item, "key": host.uri("c")})["error_class"] == "HalvesDiffer"
+    assert [row["error"]["class"] for row in info(host, "c")] == ["HalvesDiffer"]
+
+
+def test_two_pairs_with_one_label_and_no_ids_are_both_listed_and_not_used(host: TokenHost) -> None:
+    item = generate_without_id(host, "a")
+    generate_without_id(host, "a")
+    answer = host.run(item)
+    assert answer["error_class"] == "TokenAmbiguous" and "its own label or ID" in answer["msg"]
+
+    options = {"state_dir": str(host.state), "search": None, "authorized_keys": [], "keys": []}
+    found = host.store.call("private_key_info", tokens=[{"uri": host.store.uri("ops"), "pin": host.pin}], **options)
+    assert len({row["key_id"] for row in found["results"]} - {None}) == 2
 
 
 def test_an_unarchived_key_with_an_archived_ones_public_half_stays(host: TokenHost) -> None:

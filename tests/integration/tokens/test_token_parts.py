@@ -67,7 +67,7 @@ _USED = """
 import json, sys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyUnreadable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.locations import uri
-from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import card_logins
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import card_logins
 asked = json.load(sys.stdin)
 try:
     requested = card_logins.RequestedKey("signing_key", uri.parse(asked["uri"]), asked["pin"])

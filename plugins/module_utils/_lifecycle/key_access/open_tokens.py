@@ -20,6 +20,7 @@ from ..._base.errors import KeyExists, KeyopsError, OptionError, TokenAmbiguous,
 from ..._base.locations.uri import TokenUri
 from ..._base.playbook_names import ROTATE
 from ..._base.remedies import offer
+from ..._pki.keys import token_label_pairs
 from ..._pki.tokens import capabilities, new_objects, objects, session
 from ..._pki.tokens import library as libraries
 from ..._pki.tokens.capabilities import Capabilities
@@ -152,7 +153,8 @@ class OpenToken:
             labels.update(_LEFTOVER_LABELS)
 
         with libraries.token_errors(f"reading the objects of the token {self.facts.label!r}"):
-            self._store_objects(objects.survey(self.session, labels))
+            present = objects.survey(self.session, labels)
+            self._store_objects(token_label_pairs.attach_public_keys(present))
 
     def reread_objects(self, object_ids: Collection[str]) -> None:
         """Update a full reading after a change to the objects with these IDs; raise TokenError if the token fails.
@@ -183,9 +185,15 @@ class OpenToken:
         return [item for item in private_keys if item.label == label]
 
     def get_pair(self, private: TokenObject) -> Pair:
-        """Return a private key object paired with the public key object of the same ID, if there is one."""
+        """Return a private key object paired with its public key object, if there is one.
+
+        That has the same ID. If the ID is empty, it must have the same label and the private key's own public key.
+        """
         for item in self.objects:
-            if item.kind == "public_key" and item.object_id == private.object_id:
+            if item.kind != "public_key" or item.object_id != private.object_id:
+                continue
+            is_same_key = private.public_key is not None and item.public_key == private.public_key
+            if private.object_id or (is_same_key and item.label == private.label):
                 return Pair(private, item)
         return Pair(private, None)
 
@@ -223,7 +231,7 @@ class OpenToken:
             finish = offer(f"If a rotation was interrupted, finish it with {ROTATE.playbook}", "run", playbook="rotate")
             raise TokenAmbiguous(
                 "the URI matches several keys",
-                finish + f"; otherwise name one by its id=: {objects.describe_private_keys(matches)}",
+                finish + f"; otherwise {objects.advise_selection(matches)}: {objects.describe_private_keys(matches)}",
             )
         return self.get_pair(matches[0])
 

@@ -64,7 +64,7 @@ def open_keys(
         return
 
     # Imported lazily: an agent with key files needs no token code.
-    from ..._pki.tokens import card_logins
+    from ..._pki.keys import card_logins
 
     requested = []
     for name in with_login:

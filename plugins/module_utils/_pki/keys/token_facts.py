@@ -68,6 +68,11 @@ def read_facts(key: TokenObject) -> KeyFacts:
         KeyUnreadable: The token does not expose the public key, or (HalvesDiffer) has another key's.
     """
     objects.require_consistent_key(key)
+    if key.public_key is None and not key.object_id:
+        raise KeyUnreadable(
+            f"the token does not expose the public key of {key.label!r}: the key has no ID, and no public key object "
+            "with its label could be proven to match it. Give both objects one ID, for example with p11tool --set-id"
+        )
     if key.public_key is None:
         raise KeyUnreadable(
             f"the token does not expose the public key of {key.label!r}: there is no public key object with the same "

@@ -397,6 +397,8 @@ def _is_gone(item: TokenObject) -> bool:
         remaining = objects.list_names(item.handle.session, item.kind)
     except PKCS11Error:
         return False
+    if not item.object_id:  # Other objects may lack one too.
+        return all(other.handle.handle != item.handle.handle for other in remaining)
     return all(other.object_id != item.object_id for other in remaining)
 
 

@@ -31,7 +31,7 @@ def is_orphaned_public_key(item: TokenObject, private_ids: set[str], known_id: s
     """
     if item.kind != "public_key" or item.object_id in private_ids or item.attributes.get("modifiable", True):
         return False
-    return bool(item.key_id) and item.object_id in (str(item.key_id)[:40], known_id)
+    return bool(item.key_id and item.object_id) and item.object_id in (str(item.key_id)[:40], known_id)
 
 
 def is_partial_key(item: TokenObject) -> bool:

@@ -6,6 +6,7 @@
 - A private key's public key, and thus its key ID, is found by the same ID (PKCS#11 section 4.5). Nothing binds the two,
   and some tokens let public objects be replaced without a PIN. A mismatch that the attributes show is in ``problem``;
   they cannot distinguish two points of one curve (_pki/keys/token_key_match.py).
+- An empty ID links nothing. Such a key gets its public key by a proof (_pki/keys/token_label_pairs.py).
 - A private key whose writing was interrupted has its label and usage but no key material, and SoftHSM crashes when it
   is used. It is ``unfinished``, and ``require_consistent_key`` rejects it.
 - Private objects are missing without a login.
@@ -205,13 +206,20 @@ def require_unique_handles(session: Any) -> None:
         )
 
 
+def advise_selection(matches: Iterable[TokenObject]) -> str:
+    """Return the remedy for a URI that matches all these private keys."""
+    if all(key.object_id for key in matches):
+        return "name one by its id="
+    return "give each pair its own label or ID with the token's own tool, and name one by that"
+
+
 def describe_private_keys(items: Iterable[TokenObject]) -> str:
     """Describe the private keys among these objects for a message: ``the token has 'mail' (id=%02)``."""
     descriptions = []
     for item in items:
         if item.kind == "private_key":
             encoded_id = "".join(f"%{byte:02X}" for byte in bytes.fromhex(item.object_id))
-            descriptions.append(f"{item.label!r} (id={encoded_id})")
+            descriptions.append(f"{item.label!r} (id={encoded_id})" if encoded_id else f"{item.label!r} (no ID)")
     return f"the token has {', '.join(descriptions) or 'no private key'}"
 
 
@@ -228,11 +236,12 @@ def require_consistent_key(key: TokenObject) -> None:
             "interrupted. key_recovery, or private_key with this label, removes it and continues"
         )
     if key.problem is not None:
+        link = "ID" if key.object_id else "label"
         raise HalvesDiffer(
-            f"the public key stored for the key {key.label!r} (ID {key.object_id}) does not belong to it: "
+            f"the public key stored for the key {key.label!r} (ID {key.object_id or 'empty'}) does not belong to it: "
             f"{key.problem}. It may have been substituted, which some tokens allow without a PIN, so the private key "
             "cannot be identified and is left unchanged. Remove the wrong public key and restore the right one under "
-            "this ID, from the key's certificate, CSR or archive record"
+            f"this {link}, from the key's certificate, CSR or archive record"
         )
 
 
@@ -246,11 +255,11 @@ def _attach_public_key(private: TokenObject, public_objects: list[TokenObject]) 
         private,
         public_key=public_key,
         holds_public_key=private.public_key is not None,
-        problem=_find_mismatch(private, public_objects),
+        problem=find_mismatch(private, public_objects),
     )
 
 
-def _find_mismatch(private: TokenObject, public_objects: list[TokenObject]) -> str | None:
+def find_mismatch(private: TokenObject, public_objects: list[TokenObject]) -> str | None:
     """Return why the public key objects with a private key's ID do not match that key, or None."""
     distinct_keys = {(public.key_type, public.public_key or public.parameters) for public in public_objects}
     if len(distinct_keys) > 1:

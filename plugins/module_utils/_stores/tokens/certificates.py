@@ -160,7 +160,8 @@ def apply(token: OpenToken, update: Update) -> None:
 
 def remove(token: OpenToken, key: TokenObject) -> None:
     """Remove the certificates of a key that is about to be destroyed; raise TokenError if the token refuses."""
-    own = [stored for stored in _list_of_key(token, key) if stored.key_id == key.key_id]
+    linked = [item for item in token.objects if item.kind == "certificate" and item.object_id in (key.object_id, "")]
+    own = [stored for stored in map(_read, linked) if stored.key_id == key.key_id]
     _destroy(token, [stored for stored in own if stored.item.attributes.get("destroyable", True)])
 
 
@@ -209,7 +210,6 @@ def _list_of_former_keys(
     Apart from ``replaced_key_id``, they are recognized by the kind of ID that this collection gives its keys. Other
     certificates with the label, such as a CA's, have other IDs.
     """
-    key_labels = {private.object_id: private.label for private in token.list_private_keys(None)}
     orphaned = []
     relabelled = []
     for item in token.objects:
@@ -225,11 +225,22 @@ def _list_of_former_keys(
             continue
 
         predecessor_label = build_predecessor_name(key.label, stored.key_id)
-        if item.object_id not in key_labels:
+        owner_label = _find_owner_label(token, stored)
+        if owner_label is None:
             orphaned.append(stored)
-        elif key_labels[item.object_id] == predecessor_label and item.label != predecessor_label:
+        elif owner_label == predecessor_label and item.label != predecessor_label:
             relabelled.append((stored, predecessor_label))
     return orphaned, relabelled
+
+
+def _find_owner_label(token: OpenToken, stored: StoredCertificate) -> str | None:
+    """Return the label of the private key with a certificate's ID or, if that is empty, with its public key."""
+    object_id = stored.item.object_id
+    for private in reversed(token.list_private_keys(None)):
+        is_owner = private.object_id == object_id if object_id else private.key_id == stored.key_id
+        if is_owner:
+            return private.label
+    return None
 
 
 def _read(item: TokenObject) -> StoredCertificate:

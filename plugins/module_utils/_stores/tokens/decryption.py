@@ -11,7 +11,7 @@ from typing import Any
 
 from ..._base.errors import KeyReferenceError
 from ..._base.locations import uri as uris
-from ..._pki.tokens import card_logins
+from ..._pki.keys import card_logins
 from ..._protocol.data_recovery import KeyItem
 
 

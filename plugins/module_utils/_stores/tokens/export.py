@@ -24,7 +24,7 @@ from ..._lifecycle.export.export_options import ExportSpec
 from ..._lifecycle.export.export_sources import ExportFacts, SourceKey, get_recorded_facts
 from ..._lifecycle.key_access.open_tokens import OpenToken, OpenTokens, RequestedKey, key_in_errors
 from ..._pki.keys import file as key_file
-from ..._pki.keys import post_quantum, token_key_match
+from ..._pki.keys import post_quantum, token_key_match, token_label_pairs
 from ..._pki.tokens import importing, key_pairs, leftovers, objects, probe, probe_cache, session, templates
 from ..._pki.tokens.library import token_errors
 from ..._pki.tokens.unwrapping import NewKey
@@ -56,7 +56,7 @@ class DestinationTokens:
         self._tokens = tokens
         self._state_dir = state_dir
         for token in tokens.all:
-            token.objects = objects.survey(token.session)
+            token.objects = token_label_pairs.survey(token.session)
 
     def plan(self, spec: ExportSpec, source: SourceKey, history: tuple[ExportVersion, ...]) -> TokenPlan:
         """Decide whether the key must be imported into the token, and check that it can be.
@@ -194,7 +194,7 @@ class DestinationTokens:
         label = _choose_label(spec, source)
         object_id = _choose_object_id(spec, source).hex()
         with key_in_errors(spec.dest), token_errors("reading the certificates"):
-            token.objects = objects.survey(token.session)
+            token.objects = token_label_pairs.survey(token.session)
             for key in token.list_private_keys(None):
                 if key.key_id == source.key_id:
                     label = key.label

@@ -25,7 +25,7 @@ from ..._lifecycle.inspection.store import InspectedKey, InspectingStore, Inspec
 from ..._lifecycle.key_access.token_items import lock_for_logins, read_token
 from ..._lifecycle.rotation import rotation_files
 from ..._pki.keys import token_facts
-from ..._pki.tokens import leftovers, session
+from ..._pki.tokens import leftovers, objects, session
 from ..._pki.tokens.objects import TokenObject
 from ..._pki.usage import untrusted_files
 from ..._protocol.private_key_info import KeyItem, TokenItem, TokenRow
@@ -152,7 +152,7 @@ class TokenInspection(InspectingStore):
         if pending and by_key_id and set(by_key_id) <= {pending.key_id, pending.old_key_id}:
             private_key = by_key_id.get(pending.key_id) or by_key_id[pending.old_key_id]
             return replace(named, private_key=private_key, replaced_key_id=pending.old_key_id)
-        error_text = f"{len(matches)} private keys on the token have this label; name one by id="
+        error_text = f"{len(matches)} private keys on the token have this label; {objects.advise_selection(matches)}"
         return replace(named, error=TokenAmbiguous(error_text))
 
     def _list_other_keys(
@@ -233,9 +233,9 @@ def _build_full_uri(token: TokenContents, private_key: TokenObject) -> str:
     return uri.build_key_uri(token.library_path, facts.serial, facts.label, private_key.label, private_key.object_id)
 
 
-def _identify(token: TokenContents, private_key: TokenObject) -> tuple[str, str, str, str]:
-    """Return the values that identify a key object among all tokens."""
-    return (*token.name, private_key.label, private_key.object_id)
+def _identify(token: TokenContents, private_key: TokenObject) -> tuple[str, str, str, str | int]:
+    """Return the values that identify a key object among all tokens. Its handle stands in for an empty ID."""
+    return (*token.name, private_key.label, private_key.object_id or private_key.handle.handle)
 
 
 def _describe(

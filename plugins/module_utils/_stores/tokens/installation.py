@@ -54,9 +54,9 @@ from ..._lifecycle.key_access.open_tokens import OpenToken, OpenTokens, Requeste
 from ..._lifecycle.recovery import in_memory_recovery
 from ..._lifecycle.recovery.store import InstallingStore, KeyToInstall
 from ..._pki.keys import file as key_file
-from ..._pki.keys import identity, possession, post_quantum, token_key_match
+from ..._pki.keys import identity, possession, post_quantum, token_key_match, token_label_pairs
 from ..._pki.statements.request_statement import RecoveryRequest
-from ..._pki.tokens import card, key_pairs, leftovers, objects, probe, session, unwrapping
+from ..._pki.tokens import card, key_pairs, leftovers, probe, session, unwrapping
 from ..._pki.tokens.objects import TokenObject
 from ..._pki.tokens.unwrapping import Envelope, NewKey
 from ..._protocol.approvals import KeysRequest, TokenItem
@@ -102,7 +102,7 @@ class TokenTargets(InstallingStore):
         tokens = open_target_tokens(context)
         self._tokens = tokens
         for token in tokens.all:
-            token.objects = objects.survey(token.session)  # all objects, because keys are looked up by key ID
+            token.objects = token_label_pairs.survey(token.session)  # all objects, because keys are looked up by key ID
 
         self._targets: dict[str, _TokenTarget] = {}
         for item in items:
@@ -163,7 +163,7 @@ class TokenTargets(InstallingStore):
             else:
                 self._write(key_id)
         for token in self._tokens.all:
-            token.objects = objects.survey(token.session)
+            token.objects = token_label_pairs.survey(token.session)
 
     def install_certificate(self, key_id: str, wanted: WantedCertificate) -> bool:
         """Update a recovered key's certificate on its token, and return whether that is a change."""

@@ -14,8 +14,9 @@ from ..._base.errors import NotWrappable, OptionError
 from ..._base.formats import times
 from ..._base.locations.batches import StoreContext
 from ..._lifecycle.key_access.open_tokens import key_in_errors
+from ..._pki.keys import token_label_pairs
 from ..._pki.statements.request_statement import NO_UNWRAPPING
-from ..._pki.tokens import objects, unwrapping
+from ..._pki.tokens import unwrapping
 from . import memory_keys
 from .installation import open_target_tokens
 
@@ -50,7 +51,7 @@ class TargetToken:
                     "from this host's memory; or recover the key into a file, and import it into the card with "
                     "key_export"
                 )
-        self._token.objects = objects.survey(self._token.session)
+        self._token.objects = token_label_pairs.survey(self._token.session)
 
     def has_ephemeral_key(self, public_key: bytes) -> bool:
         """Return whether the token still has the ephemeral key that an earlier run generated for a recovery request."""

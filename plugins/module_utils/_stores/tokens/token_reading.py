@@ -12,9 +12,9 @@ from ..._base.errors import WrongPin
 from ..._base.locations.uri import TokenUri
 from ..._lifecycle.key_access import token_certificates
 from ..._lifecycle.key_access.token_items import TOKEN_PARTS
-from ..._pki.keys import token_key_match
+from ..._pki.keys import token_key_match, token_label_pairs
 from ..._pki.tokens import library as libraries
-from ..._pki.tokens import objects, session
+from ..._pki.tokens import session
 from ..._pki.tokens.library import TokenFacts
 from ..._pki.tokens.objects import TokenObject
 from ..._pki.usage.key_evidence import CertificateFacts
@@ -83,7 +83,9 @@ def _read_contents(library_path: str, facts: TokenFacts, token: Any, pin: str | 
     has_pin = pin is not None
     # A writable session shows which of the attributes that a smart card reports are true (claims.py).
     with session.opened(token, pin, writable=has_pin) as token_session:
-        token_objects = [token_key_match.flag_mismatch(token_object) for token_object in objects.survey(token_session)]
+        token_objects = [
+            token_key_match.flag_mismatch(token_object) for token_object in token_label_pairs.survey(token_session)
+        ]
         certificates, problems = token_certificates.read(token_objects, facts)
     private_keys = [token_object for token_object in token_objects if token_object.kind == "private_key"]
     return TokenContents(library_path, facts, has_pin, private_keys, certificates, problems)

@@ -25,7 +25,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, padding
 base = "ansible_collections.keyops.lifecycle.plugins.module_utils."
 import importlib
 errors = importlib.import_module(base + "_base.errors")
-card_logins = importlib.import_module(base + "_pki.tokens.card_logins")
+card_logins = importlib.import_module(base + "_pki.keys.card_logins")
 uri = importlib.import_module(base + "_base.locations.uri")
 dsse = importlib.import_module(base + "_base.formats.dsse")
 asked = json.load(sys.stdin)

@@ -16,8 +16,9 @@ from typing import Any
 
 from ..._base.errors import KeyNotFound, KeyUnreadable, OptionError, TokenAmbiguous, TokenError
 from ..._base.locations.uri import TokenUri
-from . import card, objects, session
-from . import library as libraries
+from ..tokens import card, objects, session
+from ..tokens import library as libraries
+from . import token_label_pairs
 
 _TOKEN_PARTS = ("token", "manufacturer", "model", "serial")
 #: The PIN and the objects of each token that is logged in to, by library path and slot ID.
@@ -73,7 +74,7 @@ def _load_key(key: RequestedKey, logins: _Logins, stack: contextlib.ExitStack) -
         slot = (str(key.uri.module_path), facts.slot_id)
         if slot not in logins:
             logged_in = stack.enter_context(session.opened(token, pin))
-            logins[slot] = (pin, objects.survey(logged_in))
+            logins[slot] = (pin, token_label_pairs.survey(logged_in))
 
         first_pin, token_objects = logins[slot]
         if not hmac.compare_digest(first_pin.encode(), pin.encode()):
@@ -108,6 +109,7 @@ def _find_private_key(token_objects: list[objects.TokenObject], uri: TokenUri) -
         raise KeyNotFound(f"there is no such key; {objects.describe_private_keys(token_objects)}")
     if len(matches) > 1:
         raise TokenAmbiguous(
-            f"the URI matches several keys; name one by its id=: {objects.describe_private_keys(matches)}"
+            f"the URI matches several keys; {objects.advise_selection(matches)}: "
+            f"{objects.describe_private_keys(matches)}"
         )
     return matches[0]
