@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import functools
 import hashlib
+from typing import Any
 
 from ...._base import call_memory
 
@@ -73,7 +74,7 @@ class Derivation:
 def hash_repeatedly(hash_name: str, iterations: int, data: bytes) -> bytes:
     """Hash the data, and then each digest in turn. This is also PBKDF1 (RFC 8018 section 5.1)."""
     # The named constructors are faster, but SHA-512/224 and SHA-512/256 have none.
-    function = getattr(hashlib, hash_name, functools.partial(hashlib.new, hash_name))
+    function: Any = getattr(hashlib, hash_name, functools.partial(hashlib.new, hash_name))
     digest: bytes = function(data, usedforsecurity=False).digest()
     for _round in range(1, iterations):
         digest = function(digest, usedforsecurity=False).digest()
