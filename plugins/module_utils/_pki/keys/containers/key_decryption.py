@@ -90,6 +90,11 @@ def _decrypt_unknown_scheme(data: bytes, passphrase: str, scheme: str) -> pkcs8.
     """
     try:
         return _decrypt_legacy_scheme(data, passphrase)
+    except TypeHidden as error:
+        raise TypeHidden(
+            f"it is encrypted with {scheme}, so its key usage cannot be checked; re-encrypt it with openssl pkcs8 "
+            "-topk8 -v2 aes256 -provider default -provider legacy"
+        ) from error
     except (WrongPassphrase, UnsupportedAlgorithm) as error:
         if fips.is_enabled():
             raise AlgorithmUnavailable(fips.explain(scheme, f"if the passphrase is right, {fips.REENCRYPT}")) from error
