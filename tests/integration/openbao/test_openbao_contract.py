@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from harness import soak
 from vaults.forward_proxy import run_forward_proxy
-from vaults.openbao_cluster import Cluster
+from vaults.openbao_cluster import Cluster, wait
 from vaults.vault_contract import VaultContract
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import VaultForbidden
@@ -119,6 +119,12 @@ class TestServers(VaultContract):
 def _after_failure(request, tmp_path_factory):
     """A cluster of three nodes, and its former leader, which was killed."""
     with Cluster(tmp_path_factory.mktemp("failure"), 3, product=request.param) as cluster:
+
+        def count_voters():
+            answer = cluster.root("GET", "sys/storage/raft/configuration")
+            return sum(server["voter"] for server in answer["data"]["config"]["servers"]) if answer else 0
+
+        wait(lambda: count_voters() == 3, "the standbys do not get a vote")
         failed = cluster.active()
         cluster.kill(failed)
         yield cluster, failed

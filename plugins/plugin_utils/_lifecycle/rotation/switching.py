@@ -209,8 +209,8 @@ def _switch(job: Switching, reply: _InspectionReply, rows: list[CheckedRow]) -> 
     if any(row["state"] == "ready" and result["state"] == "waiting" for row, result in zip(rows, results)):
         # The certificate has changed since its validation, as the row's problem states.
         outcome = replace(outcome, further_values={"remedies": remedies.list_steps([offer("run again", "repeat")])})
-    for item, row in zip(job.items, results):
-        if row["changed"] and item["certificate"]:
+    for item, result in zip(job.items, results):
+        if result["changed"] and item["certificate"]:
             early_members.report(host.name, item["key"], item["certificate"])
     if host.vault and changed:
         host.log.write("rotate", "success", _list_replacements(host, changed, revisions))
