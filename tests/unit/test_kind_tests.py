@@ -59,6 +59,7 @@ ALLOWED = {
     "module_utils/_tasks/private_key_permissions.py": "identity files and TPM keys have another parser",
     "module_utils/_lifecycle/archiving/file_forms.py": "compares a file's content with the option format",
     # Other stored formats.
+    "plugin_utils/_items/short_form.py": "an item with format: age has no certificate",
     "filter/recovery_places.py": "in a record, the name of a PKCS#12 file marks a copy",
     "module_utils/_lifecycle/recovery/recovered_files.py": "in a record, the name of a PKCS#12 file marks a copy",
     "module_utils/_pki/statements/request_statement.py": "in a signed request, only pkcs11: denotes a token",
