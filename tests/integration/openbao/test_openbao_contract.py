@@ -17,7 +17,7 @@ from vaults.forward_proxy import run_forward_proxy
 from vaults.openbao_cluster import Cluster, wait
 from vaults.vault_contract import VaultContract
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import VaultForbidden, VaultUnavailable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.contract import Vault
@@ -168,6 +168,21 @@ class TestThroughProxy(VaultContract):
                 vault.exists(["events/1"])
                 assert proxy.count_tunnels()
                 yield vault
+
+
+@pytest.mark.full
+@pytest.mark.needs("tinyproxy-bin")
+@pytest.mark.parametrize(
+    ("right", "wrong", "remedy"),
+    [("test-only", "mistyped", "correct its login"), ("http://", "https://", "begin with http://")],
+)
+def test_a_mistake_in_the_proxys_url_is_named(alone, monkeypatch, tmp_path, right, wrong, remedy):
+    monkeypatch.setattr(server_transports, "is_loopback", lambda _host: False)
+    with run_forward_proxy(tmp_path) as proxy:
+        monkeypatch.setenv("https_proxy", proxy.url.replace(right, wrong))
+        monkeypatch.setenv("no_proxy", "")
+        with _open_new(alone, alone.leader().url) as vault, pytest.raises(VaultUnavailable, match=remedy):
+            vault.exists(["events/1"])
 
 
 def _open_new(cluster: Cluster, url: str) -> Vault:

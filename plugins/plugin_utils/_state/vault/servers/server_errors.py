@@ -9,6 +9,7 @@ A message never contains a credential or a response body, except for the server'
 
 from __future__ import annotations
 
+import re
 import ssl
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -49,12 +50,30 @@ def translate_errors(options: ServerOptions) -> Iterator[None]:
         raise VaultUnavailable(
             f"vault.url: the TLS connection to {options.url} fails ({_extract_tls_reason(error)}); {remedy}"
         ) from error
+    except urllib3.exceptions.ProxyError as error:
+        _refuse_for_proxy(options, error)
+        raise
     except urllib3.exceptions.LocationValueError:
         raise OptionError(
             f"vault.url: {options.url} (or the proxy in the environment) is not a valid HTTP or HTTPS address"
         ) from None  # a proxy's URL may have a password
     except OSError as error:
         raise OptionError(f"vault: a certificate or key file cannot be read: {error.strerror or error}") from error
+
+
+def _refuse_for_proxy(options: ServerOptions, error: urllib3.exceptions.ProxyError) -> None:
+    """Raise VaultUnavailable if the proxy has failed in a way that no later attempt can change."""
+    refusal = re.search(r"Tunnel connection failed: (40[137])", str(error.original_error))
+    if refusal:
+        raise VaultUnavailable(
+            f"the proxy in the environment refuses to connect to {options.url} (status {refusal[1]}); correct its "
+            "login in https_proxy, or add the vault's host to no_proxy"
+        ) from error
+    if isinstance(error.original_error, (ssl.SSLError, urllib3.exceptions.SSLError)):
+        raise VaultUnavailable(
+            f"the TLS connection to the proxy in the environment fails ({_extract_tls_reason(error.original_error)}); "
+            "if the proxy itself has no TLS, let https_proxy begin with http://"
+        ) from error
 
 
 def _extract_tls_reason(error: Exception) -> str:
@@ -82,9 +101,13 @@ def build_unavailable_error(
         tried += ", because this task has already waited for the vault"
     if network_error is not None:
         error_name = type(network_error).__name__
-        return VaultUnavailable(
-            f"vault.url: {options.url} cannot be reached ({error_name}, {tried}); check address and network"
+        is_proxied = isinstance(network_error, urllib3.exceptions.ProxyError)
+        remedy = (
+            "check the proxy in the environment, and its access to that address"
+            if is_proxied
+            else "check address and network"
         )
+        return VaultUnavailable(f"vault.url: {options.url} cannot be reached ({error_name}, {tried}); {remedy}")
     if response.status == 429:
         return VaultUnavailable(
             f"the vault at {options.url} enforces a rate limit or quota (429 {response.errors!r}, {tried}); have its "
