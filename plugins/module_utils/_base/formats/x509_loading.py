@@ -13,6 +13,7 @@ Each function imports ``x509`` itself: that takes about 50 ms, and hosts that on
 from __future__ import annotations
 
 import contextlib
+import warnings
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, TypeVar
 
@@ -22,6 +23,9 @@ if TYPE_CHECKING:
     from cryptography import x509
 
 _Extension = TypeVar("_Extension", bound="x509.ExtensionType")
+
+# Other CAs have issued such certificates, and nobody can correct them. Ansible would show this text with each run.
+warnings.filterwarnings("ignore", message="Parsed a (negative )?serial number")
 
 
 def load_certificate(der: bytes) -> x509.Certificate:
