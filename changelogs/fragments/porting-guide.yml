@@ -354,8 +354,8 @@ breaking_changes:
     PKCS#12 file, name each key's ``certificate``, or use ``format: pkcs8``. If a delivered certificate has none of its item's addresses, correct the CA's
     profile and obtain a new one.
   - >-
-    **7i. People: a list that is not Unicode is no longer read as Windows-1252,** which certified Łukasz as "£ukasz". A row whose used cells are not Unicode
-    is not applied, even if it shows a departure, and the run fails after it has served the others. Save the list as CSV UTF-8, or add ``encoding: cp1252``,
+    **7i. People: a list that is not Unicode is no longer read as Windows-1252,** which certified Łukasz as "£ukasz". A row whose used cells are not Unicode,
+    or whose name looks garbled, is not applied, and the run fails after it has served the others. Save the list as CSV UTF-8, or add ``encoding: cp1252``,
     or the list's real encoding, to ``keyops_people_columns``. The same applies to the list of ``import_keys``, with ``keyops_import_encoding``, and of
     ``key_import``, with ``encoding``. An import also refuses an owner with a ``?``, which stands for a lost letter; correct that owner.
   - >-

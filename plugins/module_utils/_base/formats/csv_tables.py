@@ -106,7 +106,7 @@ def explain_unreadable(subject: str, option: str) -> str:
     """Return the cause and the remedies for unreadable text. ``option`` is what declares the list's encoding."""
     return (
         f"{subject} has a character that cannot be read, as in a list that is not Unicode; save the list as CSV UTF-8, "
-        f"or set {option} to the list's encoding, such as cp1250 or cp1252"
+        f"or set {option} to the list's encoding, such as cp1250 or cp1252. If the list is UTF-8, remove that option"
     )
 
 

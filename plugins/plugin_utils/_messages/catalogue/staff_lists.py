@@ -52,12 +52,6 @@ ENTRIES: tuple[Entry, ...] = (
         is_about_host=False,
     ),
     Entry(
-        "garbled-names",
-        Kind.PROBLEM,
-        "Some names in the list look garbled, and certificates get them as they are",
-        "Export the list as Unicode, for example with Export-Csv -Encoding UTF8 or csvde -u",
-    ),
-    Entry(
         "names-too-long",
         Kind.ADVICE,
         "Some names are longer than a certificate allows, so these people get valid certificates with their address "

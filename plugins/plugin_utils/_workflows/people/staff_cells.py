@@ -52,6 +52,8 @@ _GONE = ("inactive", "disabled", "deactivated", "suspended", "archived", "termin
 _ACCOUNT_DISABLED = 0x2
 #: Export-Csv writes a question mark for a letter outside ASCII, and csvde the whole name in hexadecimal.
 _LOST_LETTERS = re.compile(r"\?|X'[0-9a-fA-F]+'")
+#: The signs that Windows-1252 has for letters of Central Europe, next to a letter.
+_MISREAD_LETTERS = re.compile(r"[£¥³¹¼¾¯¿][^\W\d]|[^\W\d][£¥³¹¼¾¯¿]")
 
 
 class Addresses(NamedTuple):
@@ -83,12 +85,18 @@ def read_id(cell: object) -> str:
 def read_name(*cells: object) -> str:
     """Return the name that these cells have together, which may be empty."""
     parts = [_read_single("name", cell) for cell in cells]
-    return _read_single("name", " ".join(parts))
+    name = _read_single("name", " ".join(parts))
+    if _is_garbled(name):
+        raise OptionError(
+            f"name: {name!r} looks garbled, and a certificate would get it as it is; correct it, save the list as CSV "
+            f"UTF-8 (Export-Csv -Encoding UTF8, csvde -u), and remove {staff_columns.ENCODING_OPTION} if that is set"
+        )
+    return name
 
 
-def is_garbled(name: str) -> bool:
-    """Return whether a name has lost letters, or is UTF-8 that was once read as Windows-1252."""
-    if _LOST_LETTERS.search(name):
+def _is_garbled(name: str) -> bool:
+    """Return whether a name has lost letters, or was once read as Windows-1252 although it had another encoding."""
+    if _LOST_LETTERS.search(name) or _MISREAD_LETTERS.search(name):
         return True
     try:
         return name.encode("cp1252").decode("utf-8") != name

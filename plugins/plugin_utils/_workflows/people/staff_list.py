@@ -157,12 +157,6 @@ def _build_readers(records: Sequence[Record], mapping: staff_columns.Columns, do
 
 def _check_names(rows: Collection[Row]) -> list[Message]:
     advice = []
-    if garbled := [row.id for row in rows if staff_cells.is_garbled(row.name)]:
-        cause = (
-            f"some names look garbled (id {names.join_first(garbled, _MAX_LISTED)}), and certificates get them "
-            "as they are"
-        )
-        advice.append(Message("garbled-names", cause))
     if too_long := [row.id for row in rows if len(row.name.encode()) > staff_cells.MAX_COMMON_NAME_BYTES]:
         cause = (
             f"some names do not fit a certificate (id {names.join_first(too_long, _MAX_LISTED)}), which gets the "
@@ -236,6 +230,9 @@ def _parse_record(
     left: datetime.date | None = values.get("left")
     has_left = left is not None and left < today
     may_have_left = has_left or not problems.keys().isdisjoint(staff_columns.DEPARTURES)
+
+    if has_left and problems.pop("name", None):  # a departure needs no name, and must not wait for one
+        values["name"] = ""
 
     outside: tuple[str, ...] = ()
     if "email" in values:

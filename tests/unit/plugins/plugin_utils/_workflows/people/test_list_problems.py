@@ -29,9 +29,17 @@ def read(path, content, domains=()):
     return problem_ends.call(lambda: messages.report(*staff_list.read(str(path), domains=domains).advice))
 
 
-def test_garbled_names_fail_until_the_list_is_exported_as_unicode(path):
-    run = read(path, TEXT.encode("ascii", "replace"))
-    problem_ends.check("garbled-names", run, "as Unicode", lambda _problem: path.write_bytes(TEXT.encode()))
+@pytest.mark.parametrize("name", [b"J?rgen", b"X'5a6fc3ab'", "MÃ¼ller".encode(), "£ukasz".encode(), b"S\xf8ren"])
+def test_a_garbled_name_gets_no_certificate_and_delays_no_departure(path, name):
+    rows = [
+        b"1,%s,a@example.com," % name,
+        b"2,%s,b@example.com,2020-01-31" % name,
+        "3,JOÃO Groß,c@example.com,".encode(),
+    ]
+    path.write_bytes(b"\n".join([b"id,name,email,left", *rows]))
+    people = staff_list.read(str(path))
+    assert [row.id for row in people.rows] == ["2", "3"]
+    assert [mistake.person_id for mistake in people.mistakes] == ["1"]
 
 
 def test_a_cut_off_list_fails_until_it_is_exported_again(path):

@@ -226,13 +226,9 @@ def test_last_row_that_looks_cut_off_is_warned_of(read, end, is_cut_off):
     assert any("cut off" in warning.cause for warning in staff.advice) == is_cut_off
 
 
-@pytest.mark.parametrize(
-    ("name", "problem"),
-    [("J?rgen", "garbled"), ("X'5a6fc3ab'", "garbled"), ("MÃ¼ller", "garbled"), ("я" * 33, "not fit")],
-)
-def test_unsuitable_name_is_warned_of(read, name, problem):
-    [warning] = read([{**ANNA, "name": name}, {**ANNA, "id": "2", "name": "JOÃO Groß"}]).advice
-    assert problem in warning.cause
+def test_a_long_name_is_warned_of(read):
+    [warning] = read([{**ANNA, "name": "я" * 33}, {**ANNA, "id": "2", "name": "JOÃO Groß"}]).advice
+    assert "not fit" in warning.cause
     assert "(id 1)" in warning.cause
 
 
