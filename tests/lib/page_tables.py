@@ -118,7 +118,8 @@ def render_key_options(topic: key_schema.Topic) -> str:
         if option.topic != topic:
             continue
         spec = _merge_key_specs(name)
-        kind = _render_key_type(annotations[name], spec.get("choices", []))
+        choices = list(key_schema.STATES) if name == "state" else spec.get("choices", [])  # no module has unmanaged
+        kind = _render_key_type(annotations[name], choices)
         default = option.default or _render_key_default(spec.get("default"))
         rows.append([f"`{name}`", kind, default, _render_cell(option.description)])
     return _render_table(["option", "type", "default", "meaning"], rows)
