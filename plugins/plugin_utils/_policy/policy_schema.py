@@ -31,7 +31,7 @@ SchemaProblem = tuple[str, str]
 #: A JSON Schema or one of its subschemas.
 Schema = dict[str, Any]
 #: The names of members and the indexes of list items that lead to a value.
-_Steps = tuple[str | int, ...]
+_Steps = tuple["str | int", ...]
 
 
 def read_schema() -> Schema:
