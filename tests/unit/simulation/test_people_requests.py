@@ -66,6 +66,7 @@ def start_firm(directory, people):
         yield station
 
 
+@pytest.mark.full
 def test_one_more_person_adds_few_requests(tmp_path):
     with start_firm(tmp_path / "few", GROUP) as station:
         few = station.count_events()

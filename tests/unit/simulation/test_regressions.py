@@ -14,7 +14,11 @@ from simulation.steps import STEPS
 pytestmark = pytest.mark.system
 
 
-FILES = sorted(Path(__file__).with_name("regressions").glob("*.txt"))
+DIRECTORY = Path(__file__).with_name("regressions")
+FILES = [
+    *sorted(DIRECTORY.glob("*.txt")),
+    *(pytest.param(path, marks=pytest.mark.full) for path in sorted(DIRECTORY.glob("slow/*.txt"))),
+]
 
 
 @pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)

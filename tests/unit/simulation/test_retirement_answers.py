@@ -130,4 +130,5 @@ def test_a_prepared_state_gives_the_answers_of_a_full_pass(start, retirement):
 @pytest.mark.full
 @pytest.mark.parametrize("name", REGRESSIONS)
 def test_a_regression_gives_the_answers_of_a_full_pass(name):
-    assert_same_answers((Path(__file__).with_name("regressions") / f"{name}.txt").read_text())
+    (path,) = Path(__file__).with_name("regressions").rglob(f"{name}.txt")
+    assert_same_answers(path.read_text())
