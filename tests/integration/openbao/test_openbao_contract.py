@@ -172,16 +172,12 @@ class TestThroughProxy(VaultContract):
 
 @pytest.mark.full
 @pytest.mark.needs("tinyproxy-bin")
-@pytest.mark.parametrize(
-    ("right", "wrong", "remedy"),
-    [("test-only", "mistyped", "correct its login"), ("http://", "https://", "begin with http://")],
-)
-def test_a_mistake_in_the_proxys_url_is_named(alone, monkeypatch, tmp_path, right, wrong, remedy):
+def test_a_wrong_login_at_the_proxy_is_named(alone, monkeypatch, tmp_path):
     monkeypatch.setattr(server_transports, "is_loopback", lambda _host: False)
     with run_forward_proxy(tmp_path) as proxy:
-        monkeypatch.setenv("https_proxy", proxy.url.replace(right, wrong))
+        monkeypatch.setenv("https_proxy", proxy.url.replace("test-only", "mistyped"))
         monkeypatch.setenv("no_proxy", "")
-        with _open_new(alone, alone.leader().url) as vault, pytest.raises(VaultUnavailable, match=remedy):
+        with _open_new(alone, alone.leader().url) as vault, pytest.raises(VaultUnavailable, match="correct its login"):
             vault.exists(["events/1"])
 
 

@@ -14,6 +14,7 @@ from types import SimpleNamespace
 import pytest
 import urllib3
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import VaultUnavailable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers.server_errors import (
     translate_errors,
 )
@@ -40,3 +41,9 @@ def test_the_report_of_debian_12s_python_is_recognized():
     error = ssl.SSLZeroReturnError(6, "TLS/SSL connection has been closed (EOF) (_ssl.c:992)")
     with pytest.raises(urllib3.exceptions.ProtocolError, match="the connection was closed"), translate_errors(OPTIONS):
         raise urllib3.exceptions.SSLError(error)
+
+
+def test_a_proxy_without_tls_is_named():
+    cause = urllib3.exceptions.SSLError(ssl.SSLError("[SSL: WRONG_VERSION_NUMBER] wrong version number"))
+    with pytest.raises(VaultUnavailable, match="begin with http://"), translate_errors(OPTIONS):
+        raise urllib3.exceptions.ProxyError("Unable to connect to proxy", cause)
