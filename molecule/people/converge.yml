@@ -16,6 +16,7 @@
       ansible.builtin.import_tasks: tasks/run.yml
       vars:
         step: first
+        status: 2  # the CA is overdue
         rows: ["{{ anna }}"]
         expected:
           files:
