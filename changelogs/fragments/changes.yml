@@ -51,6 +51,7 @@ minor_changes:
     mode - every ``mode``, and a policy's ``maximum_mode``, may be an unquoted number with one plausible meaning, such as ``0400`` or ``640``, or symbolic,
     such as ``u=rw,g=r,o=``.
 bugfixes:
+  - people - a rebuilt station gets its address book back if the CA is on a host, without an entry in ``keyops_trusted_roots``.
   - >-
     options - ``format``, ``lost`` and ``regenerate`` have the same effect in any case of letters; ``format: PKCS12`` caused a false warning. The roles
     ``prepare``, ``schedule`` and ``vault`` accept a single string for a list of packages, duties, PKI roles or removed agents.

@@ -96,6 +96,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
     notes = task.read_relay(protocol.REVOKE)
     if notes and notes.get("lists_revoked"):
         extra["revoked_keys"] = records.read_revoked_keys()
+        extra["ca_chain"] = ca.encode_chain()  # both are for the address book
     return replace(outcome, extra=extra)
 
 

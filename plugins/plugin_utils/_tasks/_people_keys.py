@@ -360,6 +360,7 @@ def _report(people_run: PeopleRun, requests: Requests) -> TaskResult:
     failure = summary.build_failure(people_run)
     planned = people_run.plan.people.values()
     with messages.hold() as provisional:
+        messages.report(*people_run.omissions)
         absent_people.report(people_run)
         unfit_keys.report_waiting_renewals(people_run)
     values = PeopleValues(

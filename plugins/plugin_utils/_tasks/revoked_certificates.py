@@ -28,7 +28,15 @@ from .._ansible.controller_task import ControllerTask
 from .._ansible.failures import Failure
 from .._ansible.host_reply import HostFailed, HostReply
 from .._ansible.play_access import PlayAccess
-from .._certificates import absent_cas, ca_lineages, expiring_cas, lost_records, present_cas, revocation_notes
+from .._certificates import (
+    absent_cas,
+    ca_lineages,
+    expiring_cas,
+    lost_records,
+    present_cas,
+    reported_chains,
+    revocation_notes,
+)
 from .._lifecycle.trust import ca_reports, delivered_crls
 from .._state.ledger import ca_notes, certificate_standing, known_cas, standing
 from .._state.ledger.entries import reported_revocations
@@ -69,7 +77,7 @@ def run(task: _Task, lists_revoked: bool = False, publishes_crl: bool = False) -
 
     result = dict(reply.raw)
     result.pop("renewed_crls", None)
-    present_cas.announce_revoked_keys(task.host, task.params["certificate"], result.pop("revoked_keys", None))
+    _announce_for_address_book(task, result)
     reported_copy = result.pop("ca_copy", None)
     with contextlib.suppress(FormatError):  # not every reply has a copy, and keep_copy warns of a malformed one
         present_cas.announce(task.host, absent_cas.parse_copy(task.host, task.params, reported_copy))
@@ -111,6 +119,12 @@ def renew_for_issuers(task: _Task, lists_revoked: bool, publishes_crl: bool) -> 
     """Call ``run`` for a role, which may yet renew the CA itself."""
     with expiring_cas.reporting():
         return run(task, lists_revoked, publishes_crl)
+
+
+def _announce_for_address_book(task: _Task, result: TaskResult) -> None:
+    """Take the CA's revoked keys and its chain from a result, and note them for the rest of the run."""
+    present_cas.announce_revoked_keys(task.host, task.params["certificate"], result.pop("revoked_keys", None))
+    reported_chains.add(ca_lineages.name_ca(task.host, task.params["certificate"]), str(result.pop("ca_chain", "")))
 
 
 def _announce_lineage(task: _Task, lineage: object, reported_subject: object) -> None:

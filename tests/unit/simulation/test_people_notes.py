@@ -94,6 +94,16 @@ def test_a_damaged_revocation_record_is_a_problem_for_the_address_book(staff_sit
     problem_ends.check("address-book-not-compared", run, "backup", lambda _problem: damaged.unlink())
 
 
+@pytest.mark.system
+def test_a_ca_on_a_host_vouches_for_the_address_book_of_a_rebuilt_station(staff_site):
+    staff_site.simulation.world.is_ca_on_controller = False
+    staff_site.supply()
+    staff_site.staff.station.install()
+
+    assert staff_site.run().succeeded
+    assert len(read_book(staff_site)) == 2
+
+
 @pytest.mark.full
 def test_certificate_without_receipt_is_added_after_the_declared_roots_are_read(staff_site):
     staff_site.supply()

@@ -84,7 +84,7 @@ class People(Routine[Inputs]):
             self._call_again({})
         self._ask_cas()
         self._crl_failures = crls.renew_for_people(self.run, self._entries, self._options["issuer"])
-        if self.run.remember(self._has_changed_ca):
+        if self.run.remember(self._has_changed_ca) or self._lacks_vouched_certificate():
             self._call_again({})
             self._ask_cas()
         if self._result.values["needed_requests"]:
@@ -164,6 +164,10 @@ class People(Routine[Inputs]):
         options: calls.PeopleOptions = {**self._options, **answers}
         self._result = self.run.call(calls.SERVE_PEOPLE, options, "archiver", self._delivery_options)
         require_success(self._result)
+
+    def _lacks_vouched_certificate(self) -> bool:
+        """Return whether the address book lacks a certificate. A CA on a host shows its chain only with its CRL."""
+        return any(row["id"] == "address-book-lacks-certificate" for row in self._result.values["provisional"])
 
     def _call_again(self, answers: calls.PeopleOptions) -> None:
         self._call({**answers, "previous": self._result.values["progress"]})

@@ -16,6 +16,7 @@ import datetime
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
+from ....module_utils._base import messages
 from ....module_utils._base.formats import times
 from ....module_utils._protocol import _people_keys as protocol
 from ..._certificates.key_facts import Criteria
@@ -60,7 +61,8 @@ def update(run: PeopleRun, can_read_roots: bool) -> bool:
         missing[name] = replace(missing[name], keeps_former=not has_ended)
     with_receipt = {name: candidate for name, candidate in missing.items() if candidate.has_receipt(run)}
     needs_roots = can_read_roots and ca_certificates.has_unread_roots(run) and len(with_receipt) < len(missing)
-    texts = vouched_certificates.read(run, with_receipt if needs_roots else missing)
+    with messages.hold() as run.omissions:
+        texts = vouched_certificates.read(run, with_receipt if needs_roots else missing)
 
     outdated = sorted(name for name in published if name in owners and name not in wanted)
     for name, candidate in missing.items():

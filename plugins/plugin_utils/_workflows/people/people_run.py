@@ -13,6 +13,7 @@ from functools import cache, partial
 
 from ....module_utils._base import remedies
 from ....module_utils._base.formats import canonical
+from ....module_utils._base.messages import Message
 from ....module_utils._protocol import _people_keys as protocol
 from ....module_utils._protocol.common import ErrorRow
 from ....module_utils._protocol.key_archive import ArchiveSettings
@@ -58,6 +59,7 @@ class PeopleRun:
         send: The transport for the steps of applied_keys; ``host`` has that for the station's own steps.
         progress: It includes the earlier tasks of the run.
         people: The latest state of each person of the plan, by normalized ID.
+        omissions: Why the address book lacks certificates. A CA that is asked later may still vouch for them.
     """
 
     host: ManagedHost
@@ -69,6 +71,7 @@ class PeopleRun:
     progress: protocol.Progress
     people: dict[str, Person] = field(init=False)
     changed: bool = False
+    omissions: Sequence[Message] = ()
 
     def connect(self) -> BatchConnection:
         """Return a new connection for the operations on the station's key files."""
