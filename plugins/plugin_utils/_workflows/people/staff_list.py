@@ -231,7 +231,8 @@ def _parse_record(
     has_left = left is not None and left < today
     may_have_left = has_left or not problems.keys().isdisjoint(staff_columns.DEPARTURES)
 
-    if has_left and problems.pop("name", None):  # a departure needs no name, and must not wait for one
+    if has_left and "name" in problems:  # a departure needs no name, and must not wait for one
+        del problems["name"]
         values["name"] = ""
 
     outside: tuple[str, ...] = ()
