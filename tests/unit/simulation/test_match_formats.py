@@ -109,6 +109,41 @@ def test_a_listed_keystore_that_is_its_own_certificate_returns_as_a_keystore(app
 
 
 @pytest.mark.system
+@pytest.mark.parametrize("was_archived", [False, True])
+def test_apply_names_the_item_that_archives_a_listed_keystore(app, pair, was_archived):
+    path = write_keystore(app, "app.p12", pair)
+    del app.item["match"]
+    app.item.update(key=str(path), certificate=str(path))
+    if was_archived:
+        app.run("archive")
+
+    assert f"key: {app.directory}, match: app.p12, format: pkcs12" in app.run("apply", succeeds=False).output
+
+    del app.item["certificate"]
+    app.item.update(key=str(app.directory), match="app.p12", format="pkcs12")
+    app.run("apply")
+    assert app.list_archived() == ["app.p12"]
+    path.unlink()
+    restore_host(app)
+    assert_is_keystore(path, pair, b"enc")
+
+
+@pytest.mark.system
+def test_apply_asks_for_the_certificate_of_a_keystore_that_signs(app, tmp_path):
+    key_path, certificate_path = tmp_path / "signing.key", tmp_path / "signing.crt"
+    story.create_key_and_certificate(key_path, certificate_path, "app", "EC:P-256", "digitalSignature")
+    key = serialization.load_pem_private_key(key_path.read_bytes(), None)
+    path = write_keystore(app, "app.p12", (key, x509.load_pem_x509_certificate(certificate_path.read_bytes())))
+    app.item = {"key": str(path), "purpose": "tls_server", "names": ["app.example.com"], "passphrase": PASSPHRASE}
+    app.item["issuer"] = "self_signed"
+
+    assert f"Set certificate: {path} in the item" in app.run("apply", succeeds=False).output
+
+    app.item["certificate"] = str(path)
+    app.run("apply")
+
+
+@pytest.mark.system
 def test_a_match_returns_in_der_with_its_passphrase(app, pair):
     path = write(app, "enc-1", pair[0].private_bytes(Encoding.DER, PrivateFormat.PKCS8, ENCRYPTION))
     app.item["passphrase"] = PASSPHRASE

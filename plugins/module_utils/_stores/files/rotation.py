@@ -66,11 +66,8 @@ class FileRotation(RotatingStore):
         if current is None:
             return None, successor
         is_keystore = current.facts.container == "pkcs12"
-        if is_keystore and (not key_bundles.is_requested(item) or current.may_encrypt(item["usage"])):
-            raise OptionError(
-                f"{path}: a key in a keystore can be rotated only if it signs or authenticates, and certificate is the "
-                "same path"
-            )
+        if is_keystore:
+            _check_keystore_item(path, item, current)
         is_foreign = self._is_foreign(current)
         has_other_protection = _has_other_protection(path, item, is_keystore)
         return replace(current, is_foreign=is_foreign, has_other_protection=has_other_protection), successor
@@ -184,6 +181,23 @@ def read_key(location: str, passphrase: str | None) -> StoredKey | None:
     return StoredKey(
         location, facts, rotation_files.read_modification_time(KeyLocation.parse(location).file or location)
     )
+
+
+def _check_keystore_item(path: str, item: KeyItem, current: StoredKey) -> None:
+    """Raise OptionError unless the item's keystore can be written anew with a successor."""
+    if current.may_encrypt(item["usage"]):
+        directory, name = os.path.split(path)
+        remedy = offer(
+            f"To archive it, give it an item with key: {directory}, match: {name}, format: pkcs12, and only its usage, "
+            "passphrase and owner besides (docs/reference/usage.md)",
+            "correct",
+        )
+        raise OptionError(f"{path}: the key in this keystore may decrypt data, so it is never replaced", remedy)
+    if not key_bundles.is_requested(item):
+        remedy = offer(
+            f"Set certificate: {path} in the item", "set_option", key=item["key"], option="certificate", value=path
+        )
+        raise OptionError(f"{path}: it is a keystore, which holds the key's certificate too", remedy)
 
 
 def _has_other_protection(path: str, item: KeyItem, is_keystore: bool) -> bool:
