@@ -21,7 +21,8 @@ breaking_changes:
     Examples are an unknown ``keyops_`` variable, a variable next to a wrapper playbook, a hidden list of keys, a selected key that no item has,
     ``regenerate`` under ``apply``, and a value of ``-e`` that was cut at a space. A host with an unknown variable gets no first key. An unknown name with
     ``-e`` stops a run by hand before any work, except ``compromise``. Run ``validate``, correct what it lists, and give your own variables another prefix.
-    Set ``keyops_strict`` only for ``validate``.
+    Set ``keyops_strict`` only for ``validate``. In other runs, it now stops only the hosts that have a mistake, so that the others are renewed; to stop a
+    whole pipeline, run ``validate`` first.
   - >-
     **1e. Every user: ambiguous input is refused,** because it gave another result than you intended. Put names that YAML reads as a number or a boolean in
     quotes, as in ``key_owner``, ``alias`` and ``subject``; if keys were archived under the number that the error shows, quote that number. For a period such
@@ -204,7 +205,8 @@ breaking_changes:
     **3s. A vault: agents approve by answering a letter.** The playbooks ``approve`` and ``approve_decision`` are removed. The agent runs
     ``keyops-agent answer`` on the letter that ``request`` or ``agents`` writes. The letter replaces ``keyops_expected_owner`` and ``keyops_request_file``,
     and ``--allow-file`` replaces ``keyops_agent_allow_file``. In place of ``keyops_approve_without_asking``, a test uses the role ``testing``, or pipes the
-    code and the passphrase to the command.
+    code and the passphrase to the command. If your own tasks call ``recovery_request`` and then ``key_recovery`` or ``data_recovery``, set ``letters: true``
+    in each of them, so that the letters are written and the replies are read.
   - >-
     **3t. A vault: letters replace request files.** No ``*.request`` file is written or read. The vault backend ``request_file`` is removed, as are the option
     ``agent_files`` and the return values ``agent_files`` and ``former_agent_files`` of ``recovery_request``; set its option ``letters``. For a pending

@@ -3,60 +3,13 @@
 ---
 last_release: "11b9bc5"
 
-# The private variables and the tasks that a test names, and what takes their place today.
-private_names: {}
-
-# The tests and scenarios that must fail (README.md).
+# The tests and scenarios that must fail after plays.patch, each with a part of its failure.
 differences:
-  - test: tests/integration/plays/test_apply_short.py::test_two_calls_replace_the_due_key_and_warn_last_of_a_key_without_an_item
-    fails_with: undeclared-key-overdue
-    corrects: A run passed although the certificate of a key without an item was overdue.
-  - test: tests/integration/plays/test_apply_calls.py::test_only_a_key_that_no_call_declares_is_reported
-    fails_with: undeclared-key-overdue
-    corrects: A run passed although the certificate of a key without an item was overdue.
-  - test: tests/integration/plays/test_schedule_timers.py::test_a_calendar_date_that_never_comes_is_only_a_warning
-    fails_with: timer-never-starts
-    corrects: A run passed although it had scheduled a job that never starts.
-  - test: tests/integration/plays/test_role_keys.py::test_several_roles_share_the_fact_of_recipients_and_are_warned_of_a_common_key
-    fails_with: roles-share-key
-    corrects: A play passed although each of two roles undid the other's work on a key.
-  - test: tests/integration/archive/test_import_keys.py::test_an_old_archive_is_imported_and_an_owner_gets_every_key_back
-    fails_with: import-has-dual-use-keys
-    corrects: An import passed although it had left out keys that decrypt data.
-  - test: tests/integration/openbao/test_openbao_privileges.py::test_the_vault_says_how_its_keys_are_opened
-    fails_with: vault-readme-not-written
-    corrects: A run passed although it could not store the instructions for a recovery without this software.
-  - test: "tests/integration/plays/test_ended_plays.py::test_an_ended_host_is_named_and_the_others_are_done[end_host-False-linear]"
-    fails_with: hosts-ended-by-own-tasks
-    corrects: A run passed although a task of the user had ended an unfinished host.
-  - test: "tests/integration/plays/test_ended_plays.py::test_an_ended_host_is_named_and_the_others_are_done[end_host-False-free]"
-    fails_with: hosts-ended-by-own-tasks
-    corrects: A run passed although a task of the user had ended an unfinished host.
-  - test: "tests/integration/plays/test_ended_plays.py::test_an_ended_host_is_named_and_the_others_are_done[end_host-True-linear]"
-    fails_with: hosts-ended-by-own-tasks
-    corrects: A run passed although a task of the user had ended an unfinished host.
-  - test: "tests/integration/plays/test_ended_plays.py::test_an_ended_host_is_named_and_the_others_are_done[end_batch-True-linear]"
-    fails_with: hosts-ended-by-own-tasks
-    corrects: A run passed although a task of the user had ended an unfinished host.
-  - test: "tests/integration/plays/test_ended_plays.py::test_a_retirement_that_its_own_task_has_ended_is_named"
-    fails_with: hosts-ended-by-own-tasks
-    corrects: A run passed although a task of the user had ended an unfinished host.
-  - test: "tests/integration/plays/test_ended_plays.py::test_an_import_that_is_skipped_only_for_localhost_gives_its_verdict"
-    fails_with: hosts-ended-by-own-tasks
-    corrects: A run passed although a task of the user had ended an unfinished host.
-  - test: tests/integration/plays/test_apply_recovery.py::test_an_overwritten_key_returns_with_its_certificate
-    fails_with: archived-key-overwritten
-    corrects: A run passed although the key of the existing data was on no host.
-  - test: tests/integration/archive/test_application_keys.py::test_the_log_and_the_hook_name_what_was_not_archived
-    fails_with: enc-*.pem
-    corrects: A job did not tell its hook of a key behind a link, which was not archived.
-  - test: molecule/people
-    fails_with: person-no-longer-listed
-    corrects: A run passed although a person whose row had vanished kept valid certificates.
-  - test: molecule/data_recovery
-    fails_with: data-left-encrypted
-    corrects: A case was sealed and passed, although some of its data was still encrypted.
+  - reads: A fact as a top-level variable, which Ansible has deprecated. The release gets the same warning.
+    tests:
+      luks_and_age: INJECT_FACTS_AS_VARS
 
+# The files in tests/integration and tests/unit/roles that test through ansible-playbook.
 tests:
   - test_acme_fleet
   - test_adcs_plays

@@ -16,9 +16,8 @@ from pathlib import Path
 
 import click
 import pytest
-import yaml
 from harness.interface import describe, describe_command
-from packaging.version import Version
+from harness.porting_guide import read_porting_guide
 
 pytestmark = pytest.mark.system
 
@@ -48,16 +47,6 @@ def newly_required(released: dict, present: dict, place: str) -> Iterator[str]:
     for name, option in present.items():
         if isinstance(option, dict) and option.get("required") and not released.get(name, {}).get("required"):
             yield f"{place}/{name} is required now"
-
-
-def read_porting_guide() -> str:
-    """Return the entries of the porting guide that are newer than the recorded release."""
-    readme = (RELEASED.parent / "README.md").read_text()
-    recorded = Version(re.search(f"{RELEASED.stem} is release ([0-9.]+[0-9])", readme)[1])
-    releases = yaml.safe_load((CHECKOUT / "changelogs/changelog.yaml").read_text())["releases"]
-    changes = [release["changes"] for version, release in releases.items() if Version(version) > recorded]
-    changes += [yaml.safe_load(path.read_text()) for path in CHECKOUT.glob("changelogs/fragments/*.yml")]
-    return "\n".join(entry for sections in changes for entry in sections.get("breaking_changes", []))
 
 
 def is_listed(difference: str, guide: str) -> bool:

@@ -59,13 +59,9 @@ def _redirect_player(tree: Path, release: Path) -> None:
         path.write_text(re.sub(r"(?m)^COLLECTION = .*$", lambda _match: line, path.read_text()))
 
 
-def replace_private_names(tree: Path, names: dict[str, str]) -> None:
-    """Make the release's tests use today's private variables and task names, which are outside the promise to users."""
-    for path in [*tree.glob("molecule/**/*.yml"), *tree.glob("tests/integration/**/test_*.py")]:
-        text = path.read_text()
-        for old, new in names.items():
-            text = text.replace(old, new)
-        path.write_text(text)
+def apply_patch(tree: Path, patch: Path) -> None:
+    """Apply a patch to the release's files. It needs no lines of context, because those files never change."""
+    subprocess.run(["git", "-C", tree, "apply", "--unidiff-zero", "--allow-empty", patch], check=True)
 
 
 def install_environment(tree: Path) -> None:

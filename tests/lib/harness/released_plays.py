@@ -4,7 +4,8 @@
 
 """Run the last release's own Molecule scenarios and tests of plays against the working tree (tests/released/README.md).
 
-The run fails unless the failures are exactly the differences that tests/released/plays.yml lists.
+tests/released/plays.patch first applies the porting guide's steps to them. The run fails unless the failures are
+exactly the differences that tests/released/plays.yml lists.
 """
 
 from __future__ import annotations
@@ -25,57 +26,64 @@ from harness import release_tree, stages
 from harness.release_tree import CHECKOUT, GIT
 
 SETTINGS = CHECKOUT / "tests/released/plays.yml"
+PATCH = SETTINGS.with_suffix(".patch")
 
 
 @dataclass(frozen=True)
 class Difference:
-    """An expected failure.
+    """Expected failures with one cause.
 
     Attributes:
-        test: A node ID of pytest, or ``molecule/<scenario>``.
-        fails_with: A text in the failure, so that the entry hides no other one.
-        corrects: The wrong result that the test expects.
-        adds: Or else the new file, task or playbook for which the test leaves no room.
-        reads: Or else the private task file, the names or number of tasks, or the wording that the test expects.
-        breaks: Or else what the test uses, and the porting guide replaces.
+        tests: By name, a text in the test's failure, so that the entry hides no other one. A name without parameters
+            stands for those of the test's cases that fail with the text.
+        guide: The label of the porting guide's entry from which the failures follow.
+        expects: With ``guide``, the removed feature or the former result that the tests expect.
+        reads: In place of both, the wording or the private files, tasks or names that the tests read.
     """
 
-    test: str
-    fails_with: str
-    corrects: str = ""
-    adds: str = ""
+    tests: dict[str, str]
+    guide: str = ""
+    expects: str = ""
     reads: str = ""
-    breaks: str = ""
-
-    @property
-    def reason(self) -> str:
-        return self.corrects or self.adds or self.reads or self.breaks
 
 
 @dataclass(frozen=True)
 class Result:
-    """The outcome of a test or a scenario. ``failure`` is None unless it failed."""
+    """The outcome of a scenario, or of a test, whose name is ``FILE::TEST``. ``failure`` is None unless it failed."""
 
     test: str
     failure: str | None = None
     is_skipped: bool = False
 
+    def has_name(self, name: str) -> bool:
+        return name in (self.test, self.test.partition("[")[0])
 
-def list_problems(results: list[Result], differences: list[Difference]) -> list[str]:
-    """Return a message for each failure that is not listed, and for each listed difference that did not occur."""
-    expected = {difference.test: difference.fails_with for difference in differences}
+    def fails_with(self, text: str) -> bool:
+        return self.failure is not None and text in self.failure
+
+
+def list_expected_failures(differences: list[Difference], parts: list[str]) -> list[tuple[str, str]]:
+    """Return the name and the text of each listed failure in the named scenarios and files."""
+    listed = []
+    for difference in differences:
+        listed += difference.tests.items()
+    return [(name, text) for name, text in listed if name.partition("::")[0] in parts]
+
+
+def list_problems(results: list[Result], expected: list[tuple[str, str]]) -> list[str]:
+    """Return a message for each failure that is not expected, and for each expected one that did not occur."""
     problems = []
     for result in results:
-        if result.failure is None:
+        texts = [text for name, text in expected if result.has_name(name)]
+        if result.failure is None or any(result.fails_with(text) for text in texts):
             continue
-        if result.test not in expected:
-            problems.append(f"{result.test} fails, and is not a listed difference:\n{result.failure}")
-        elif expected[result.test] not in result.failure:
-            problems.append(f"{result.test} fails, but not with {expected[result.test]!r}:\n{result.failure}")
+        mismatch = f"but not with {texts}" if texts else "and is not a listed difference"
+        problems.append(f"{result.test} fails, {mismatch}:\n{result.failure}")
 
-    not_passed = {result.test for result in results if result.failure is not None or result.is_skipped}
-    for test in sorted(expected.keys() - not_passed):
-        problems.append(f"{test} is a listed difference, but passes or does not exist. Remove its entry.")
+    for name, text in expected:
+        cases = [result for result in results if result.has_name(name)]
+        if not any(case.is_skipped or case.fails_with(text) for case in cases):
+            problems.append(f"{name} is listed, but does not fail with {text!r}. Correct or remove its entry.")
     return problems
 
 
@@ -87,7 +95,7 @@ def read_report(path: Path, file: str) -> list[Result]:
         classes = case.attrib["classname"].removeprefix(module).replace(".", "::")
         failures = [_read_failure(element) for element in case if element.tag in ("failure", "error")]
         result = Result(
-            test=f"{file}{classes}::{case.attrib['name']}",
+            test=f"{Path(file).stem}{classes}::{case.attrib['name']}",
             failure="\n".join(failures) if failures else None,
             is_skipped=case.find("skipped") is not None,
         )
@@ -114,9 +122,10 @@ def run_part(tree: Path, part: str) -> list[Result]:
 
 
 def _run_scenario(tree: Path, part: str, log: Path) -> list[Result]:
-    if _run_stage(tree, ["molecule", "test", "--scenario-name", Path(part).name], log):
-        return [Result(part)]
-    return [Result(part, stages.quote_failure(log.read_text(errors="replace")))]
+    name = Path(part).name
+    if _run_stage(tree, ["molecule", "test", "--scenario-name", name], log):
+        return [Result(name)]
+    return [Result(name, stages.quote_failure(log.read_text(errors="replace")))]
 
 
 def _run_tests(tree: Path, part: str, log: Path) -> list[Result]:
@@ -125,7 +134,7 @@ def _run_tests(tree: Path, part: str, log: Path) -> list[Result]:
     succeeded = _run_stage(tree, ["pytest", *no_hang, f"--junit-xml={report}", part], log)
     results = read_report(report, part) if report.exists() else []
     if not succeeded and all(result.failure is None for result in results):
-        results.append(Result(part, stages.quote_failure(log.read_text(errors="replace"))))
+        results.append(Result(Path(part).stem, stages.quote_failure(log.read_text(errors="replace"))))
     return results
 
 
@@ -154,13 +163,12 @@ def _resolve_commit(release: str) -> str:
     return found.stdout[:7]
 
 
-def _print_summary(results: list[Result], differences: list[Difference], problems: list[str]) -> None:
-    for difference in differences:
-        print(f"Listed difference: {difference.test}: {difference.reason}")
+def _print_summary(results: list[Result], problems: list[str]) -> None:
     for problem in problems:
         print(f"\n{problem}")
     skipped = sum(result.is_skipped for result in results)
-    print(f"\nTests and scenarios: {len(results)}. Skipped: {skipped}. Unexpected results: {len(problems)}.")
+    failed = sum(result.failure is not None for result in results)
+    print(f"\nTests and scenarios: {len(results)}. Skipped: {skipped}. Failed: {failed}. Unexpected: {len(problems)}.")
     if problems:
         print(f"Restore the release's behaviour, or list the difference in {SETTINGS.relative_to(CHECKOUT)}.")
 
@@ -176,17 +184,16 @@ def main() -> int:
     tree = CHECKOUT / ".build/plays" / commit
     release_tree.stop_hosts(tree)
     release_tree.write_files(commit, tree)
-    release_tree.replace_private_names(tree, settings["private_names"])
+    release_tree.apply_patch(tree, PATCH)
 
     names = options.only or settings["tests"]
     available = list_parts(tree, names)
     missing = ", ".join(name for name in names if name not in available)
     if missing:
         sys.exit(f"{commit} has no scenario or file of tests with these names: {missing}")
-    parts = [available[name] for name in options.only or available]
+    selected = options.only or list(available)
+    parts = [available[name] for name in selected]
     differences = [Difference(**entry) for entry in settings["differences"]]
-    if options.only:
-        differences = [entry for entry in differences if entry.test.partition("::")[0] in parts]
 
     release_tree.install_environment(tree)
     print(f"Running the plays of {commit}. The logs are in {tree.relative_to(CHECKOUT)}/.build/logs/.", flush=True)
@@ -196,8 +203,8 @@ def main() -> int:
             results += part_results
     release_tree.stop_hosts(tree)
 
-    problems = list_problems(results, differences)
-    _print_summary(results, differences, problems)
+    problems = list_problems(results, list_expected_failures(differences, selected))
+    _print_summary(results, problems)
     return 1 if problems else 0
 
 

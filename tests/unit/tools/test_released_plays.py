@@ -14,9 +14,10 @@ import sys
 import pytest
 import yaml
 from harness import release_tree, released_plays
+from harness.porting_guide import read_porting_guide
 from harness.released_plays import Difference, Result
 
-LISTED = [Difference("a", fails_with="is kept", corrects="The key was destroyed.")]
+LISTED = [("a", "is kept")]
 TESTS = """
 import pytest
 def test_passes(): assert True
@@ -36,18 +37,25 @@ PLAY = """
 """
 
 
-@pytest.mark.parametrize("result", [Result("a", "the key is kept"), Result("a", is_skipped=True)])
-def test_a_listed_difference_is_accepted(result):
-    assert released_plays.list_problems([result, Result("b")], LISTED) == []
+@pytest.mark.parametrize(
+    "results",
+    [
+        [Result("a", "the key is kept"), Result("b")],
+        [Result("a", is_skipped=True)],
+        [Result("a[1]", "the key is kept"), Result("a[2]")],
+    ],
+)
+def test_a_listed_difference_is_accepted(results):
+    assert released_plays.list_problems(results, LISTED) == []
 
 
 @pytest.mark.parametrize(
     ("results", "message"),
     [
-        ([Result("a", "is kept"), Result("b", "")], "b fails, and is not a listed difference"),
-        ([Result("a", "Traceback")], "a fails, but not with 'is kept'"),
-        ([Result("a")], "Remove its entry"),
-        ([], "Remove its entry"),
+        ([Result("a", "is kept"), Result("ab", "is kept")], "ab fails, and is not a listed difference"),
+        ([Result("a[1]", "is kept"), Result("a[2]", "Traceback")], "a[2] fails, but not with ['is kept']"),
+        ([Result("a")], "remove its entry"),
+        ([], "remove its entry"),
     ],
 )
 def test_any_other_result_is_a_problem(results, message):
@@ -55,25 +63,41 @@ def test_any_other_result_is_a_problem(results, message):
     assert message in problem
 
 
+def test_only_the_selected_parts_have_expected_failures():
+    difference = Difference({"hsm": "one", "test_a::test_b": "two", "test_c::test_d": "three"}, reads="A task.")
+    expected = released_plays.list_expected_failures([difference], ["hsm", "test_a"])
+    assert expected == [("hsm", "one"), ("test_a::test_b", "two")]
+
+
 def test_the_settings_name_the_last_recorded_release_and_explain_each_difference():
     settings = yaml.safe_load(released_plays.SETTINGS.read_text())
     readme = released_plays.SETTINGS.with_name("README.md").read_text()
     assert settings["last_release"] == re.search(r"(\w{7}) is release", readme)[1]
     for entry in settings["differences"]:
-        difference = Difference(**entry)
-        reasons = [difference.corrects, difference.adds, difference.reads, difference.breaks]
-        assert difference.fails_with and [reason for reason in reasons if reason] == [difference.reason]
+        assert entry.keys() in ({"tests", "guide", "expects"}, {"tests", "reads"}), entry
+        assert all(entry.values()) and all(entry["tests"].values()), entry
+        files = {name.partition("::")[0] for name in entry["tests"] if "::" in name}
+        assert files <= set(settings["tests"])
+
+
+def test_the_porting_guide_has_each_entry_that_a_difference_or_the_patch_names():
+    differences = yaml.safe_load(released_plays.SETTINGS.read_text())["differences"]
+    labels = {entry["guide"] for entry in differences if "guide" in entry}
+    introduction = released_plays.PATCH.read_text().partition("\n--- ")[0]
+    labels.update(re.findall(r"\b\d[a-z]\b", introduction))
+
+    assert labels <= set(re.findall(r"(?m)^\*\*(\d[a-z])\. ", read_porting_guide()))
 
 
 @pytest.mark.full
-def test_a_report_gives_node_ids_and_failures(tmp_path):
+def test_a_report_gives_names_and_failures(tmp_path):
     (tmp_path / "test_a.py").write_text(TESTS)
     subprocess.run([sys.executable, "-m", "pytest", "--junit-xml=report.xml"], cwd=tmp_path, check=False)
     passed, skipped, error, failed = released_plays.read_report(tmp_path / "report.xml", "test_a.py")
-    assert passed == Result("test_a.py::test_passes")
-    assert skipped == Result("test_a.py::test_skips", is_skipped=True)
+    assert passed == Result("test_a::test_passes")
+    assert skipped == Result("test_a::test_skips", is_skipped=True)
     assert "not found" in error.failure
-    assert failed == Result("test_a.py::TestClass::test_fails[a.key]", "Failed: a.key is kept")
+    assert failed == Result("test_a::TestClass::test_fails[a.key]", "Failed: a.key is kept")
 
 
 @pytest.mark.full
