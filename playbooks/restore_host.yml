@@ -6,7 +6,7 @@
 #   ansible-playbook -i inventory keyops.lifecycle.restore_host -e keyops_host=mail1
 # The first run requests the keys, and shows what to tell the agents. When they have approved, the same command restores the keys,
 # with the modes, owners and certificates from keyops_keys. An interrupted run can be repeated.
-# Signing keys are never archived: run keyops.lifecycle.provision afterwards to generate new ones.
+# Signing keys are never archived: run keyops.lifecycle.apply afterwards to generate new ones.
 - name: Require a known host in keyops_host
   ansible.builtin.import_playbook: imports/check_hosts.yml
   vars:

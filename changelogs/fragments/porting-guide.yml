@@ -391,4 +391,5 @@ breaking_changes:
     ``KeyNotFound`` or ``KeyExists`` because its certificate, CSR or successor remains. The remedy action ``run_role`` is removed, with the line of entry 4a.
     In an incident's report, the steps that no run can check have moved from "Left to do" to "Advice". In an import's report, a file that you have accepted
     has the state ``accepted``. A certificate's ``serial`` has no leading zeros, and a negative one has its sign, so all results, reports and a CA's
-    records now agree. Compare it as a number, with ``int(base=16)``. ``keyops_to_revoke.serial`` keeps its whole bytes.
+    records now agree. Compare it as a number, with ``int(base=16)``. ``keyops_to_revoke.serial`` keeps its whole bytes. Remedies and printed commands name
+    ``apply`` where they named ``provision``, ``rotate`` or ``archive``, also in a step's ``playbook``, so one command does the work of all three.

@@ -1,11 +1,11 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""How a message names the run that provisions or rotates a key.
+"""How a message names the run that makes a host match its keys.
 
-The playbooks provision and rotate do not see the items that a play passes to the role apply. Under apply, a message
-therefore names that play, which does the work of both. An action decides this for its task, and passes it on with each
-call to a host.
+That is the playbook apply, and none of its restrictions. But the playbook does not see the items that a play passes to
+the role apply. Under apply, a message therefore names the running play. An action decides this for its task, and passes
+it on with each call to a host.
 
 Word a message when it is needed: a constant is evaluated before the task is known. test_playbook_names.py checks both.
 """
@@ -14,7 +14,6 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator
-from dataclasses import dataclass
 
 _THIS_PLAY = "this play"
 
@@ -43,24 +42,18 @@ def choose(usual: str, under_apply: str) -> str:
     return under_apply if _is_apply else usual
 
 
-@dataclass(frozen=True)
-class Playbook:
-    """A playbook whose work apply does too."""
-
-    _name: str
+class _Apply:
+    """The words for a run of apply."""
 
     @property
     def name(self) -> str:
-        """Its name in a sentence, as in "run rotate"."""
-        return choose(self._name, _THIS_PLAY)
+        """Its name in a sentence, as in "run apply"."""
+        return choose("apply", _THIS_PLAY)
 
     @property
     def playbook(self) -> str:
-        """The long form, as in "run the playbook rotate"."""
-        return choose(f"the playbook {self._name}", _THIS_PLAY)
+        """The long form, as in "run the playbook apply"."""
+        return choose("the playbook apply", _THIS_PLAY)
 
 
-PROVISION = Playbook("provision")
-ROTATE = Playbook("rotate")
-#: The names of both, as a remedy has them.
-NAMES = ("provision", "rotate")
+APPLY = _Apply()

@@ -67,8 +67,8 @@ NONE = Remedy()
 def offer(text: str, action: str, **details: str) -> Remedy:
     """Return a remedy of one step, which a program can follow."""
     step = {"text": text, "action": action, **details}
-    if playbook_names.is_apply() and details.get("playbook") in playbook_names.NAMES:
-        step["action"] = "repeat"  # the play does the work of that playbook
+    if playbook_names.is_apply() and details.get("playbook") == "apply":
+        step["action"] = "repeat"  # the playbook would lack the items of this play
         del step["playbook"]
     return Remedy(text, (step,))
 

@@ -203,7 +203,7 @@ def _propose_age_file(
     proposal = _Proposal({"key": untrusted_files.format_path(path), "usage": "key_agreement", "format": "age"})
     _add_file_options(proposal, first, "x25519")
     proposal.warnings += _describe_mode(first, proposal)
-    proposal.notes.append("provision archives its identities, which requires keyops_vault and keyops_recovery_groups")
+    proposal.notes.append("apply archives its identities, which requires keyops_vault and keyops_recovery_groups")
 
     manager = _explain_managed_elsewhere(first, None, host)
     if manager:
@@ -460,7 +460,7 @@ def _add_usage(proposal: _Proposal, evidence: Evidence, chosen: CertificateFile 
         if evidence.facts.container == "pkcs12":
             proposal.obstacles.append("a key that decrypts cannot be kept in a keystore; archive it with import_keys")
         else:
-            proposal.notes.append("provision archives this key, which requires keyops_vault and keyops_recovery_groups")
+            proposal.notes.append("apply archives this key, which requires keyops_vault and keyops_recovery_groups")
 
     if chosen is not None:
         _add_csr_options(proposal, evidence, chosen)

@@ -135,7 +135,7 @@ class DeclaredCas:
             return FileMissing(f"its item is on {host}, but the issuer looks for it on the controller", remedy)
 
         first = offer(
-            f"Run {choose('provision', 'the play that declares the CA')} for {host} first", "run", playbook="provision"
+            f"Run {choose('apply', 'the play that declares the CA')} for {host} first", "run", playbook="apply"
         )
         play_hosts = list(self._variables.get("ansible_play_hosts_all", ()))
         if host not in play_hosts:

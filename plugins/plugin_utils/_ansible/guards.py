@@ -152,7 +152,7 @@ RECOVERY = PolicyCheck(
 
 LATER_ARCHIVE = PolicyExemption(
     "A decryption key is generated in a file, and not archived",
-    "A later task may archive it. The role `provision` refuses it, and it gets no CSR until then.",
+    "A later task may archive it. The role `apply` refuses it, and it gets no CSR until then.",
 )
 ISSUED_CERTIFICATE = PolicyExemption(
     "A CA issues a certificate", "It is checked when it is installed, because only its host knows the key's usage."

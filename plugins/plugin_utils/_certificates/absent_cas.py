@@ -71,8 +71,8 @@ def _offer_presence(error_class: str, params: CaOptions) -> Remedy:
     if params.get("offline"):
         return offer(NEEDED, "bring_ca_online") + ", and repeat this command"
     if error_class == FileMissing.__name__:
-        play = choose("provision", "the play that declares it")
-        create = offer(f"run {play} if the CA is new in keyops_keys", "run", playbook="provision")
+        play = choose("apply", "the play that declares it")
+        create = offer(f"run {play} if the CA is new in keyops_keys", "run", playbook="apply")
         return "Correct the path, restore the file, or " + create + f". {OPTION_HINT}"
     if error_class in KEY_ERRORS:
         return offer("Correct issuer.authority.key, or restore the key", "correct") + f". {OPTION_HINT}"
@@ -91,7 +91,7 @@ def explain_failure(failure: TaskResult, params: CaOptions) -> TaskResult:
 
 def offer_ceremony(inventory: Sequence[str]) -> Remedy:
     """Return the instruction that renews whatever is due at an offline CA."""
-    command = escape_controls(format_key_run(inventory, "rotate"))
+    command = escape_controls(format_key_run(inventory))
     return offer("Bring its host and key online", "bring_ca_online") + f", and run: {command}"
 
 

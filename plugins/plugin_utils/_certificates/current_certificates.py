@@ -22,7 +22,7 @@ from ...module_utils._base.errors import (
 )
 from ...module_utils._base.formats import canonical, clocks, times
 from ...module_utils._base.messages import Message
-from ...module_utils._base.playbook_names import ROTATE
+from ...module_utils._base.playbook_names import APPLY
 from ...module_utils._base.remedies import Remedy, offer
 from ...module_utils._pki.discovery import describe
 from ...module_utils._pki.keys import certificate_parts, identity, post_quantum
@@ -342,12 +342,12 @@ def list_advice(
     path = item["certificate"]
     key_id = csr.content.key_id
     place = item["key"] or path
-    command = f"run {ROTATE.playbook} with {format_rotation_option(key_id)}"
+    command = f"run {APPLY.playbook} with {format_rotation_option(key_id)}"
     unmet_limits = ca_limits.list_unmet(item, current.facts.der)
     if unmet_limits:
         cause = f"{path}: it lacks the declared {' and '.join(unmet_limits)}"
         if item["issuer"] and registry.load(item["issuer"]).copies_ca_limits:
-            yield Message("unmet-ca-limits", cause, Remedy(f"Run {ROTATE.playbook}"), place, key_id)
+            yield Message("unmet-ca-limits", cause, Remedy(f"Run {APPLY.playbook}"), place, key_id)
         else:
             remedy = offer("Install a certificate with these limits from its issuer, or correct the item", "correct")
             yield Message("ca-lacks-limits", cause, remedy, place, key_id)
@@ -378,7 +378,7 @@ def list_advice(
             cause += f". {placeholders.KEPT_ROOT}"
             yield Message("root-has-other-issuer", cause, placeholders.offer_root_change(), place, key_id)
         else:
-            remedy = Remedy(f"Run {ROTATE.playbook} to replace it")
+            remedy = Remedy(f"Run {APPLY.playbook} to replace it")
             yield Message("certificate-from-other-issuer", cause, remedy, place, key_id)
     elif _is_placeholder(current, csr, inspection, item):
         if current_issuer:  # the item's CA has no identity yet; once it has, a renewal follows the change of the issuer

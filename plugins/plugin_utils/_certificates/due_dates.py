@@ -20,7 +20,7 @@ from ...module_utils._base.formats.lead_times import compute_due_time as compute
 from ...module_utils._base.formats.lead_times import compute_lead_time as compute_lead_time
 from ...module_utils._base.formats.lead_times import compute_overdue_time as compute_overdue_time
 from ...module_utils._base.messages import Message
-from ...module_utils._base.playbook_names import ROTATE
+from ...module_utils._base.playbook_names import APPLY
 from ...module_utils._base.remedies import Remedy
 
 #: The option ``before`` may come from another clock. If it is at most this far in the future, the task waits for it.
@@ -51,7 +51,7 @@ def check_expiry_before_next_run(
 
 def _explain_schedule(name: str, risk: str, lead_time: datetime.timedelta) -> Message:
     cause = f"{name}: {risk}. It is due only in its last {lead_time / _HOUR:.2g} hours"
-    remedy = Remedy(f"run {ROTATE.name} more often than that, or have the CA issue for at least three days")
+    remedy = Remedy(f"run {APPLY.name} more often than that, or have the CA issue for at least three days")
     return Message("short-lived-certificate", cause, remedy, place=name)
 
 

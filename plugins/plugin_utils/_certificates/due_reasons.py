@@ -19,7 +19,7 @@ from dataclasses import dataclass, replace
 from ...module_utils._base import remedies
 from ...module_utils._base.formats import periods, times
 from ...module_utils._base.formats.names import escape_controls
-from ...module_utils._base.playbook_names import ROTATE
+from ...module_utils._base.playbook_names import APPLY
 from ...module_utils._base.remedies import Remedy, offer
 from .._state.ledger.archive_defects import ArchiveDefect
 from .._state.ledger.certificate_standing import RevocationCause
@@ -252,7 +252,7 @@ def _explain_kept_certificate(key: KeyFacts) -> str:
 def _explain_kept_root(key: KeyFacts) -> str:
     return (
         "Clients may not trust that root yet, so the certificate stays until it is due. Once they do, run "
-        f"{ROTATE.name} with {format_rotation_option(key.key_id)} (or, to keep the key, with "
+        f"{APPLY.name} with {format_rotation_option(key.key_id)} (or, to keep the key, with "
         f"{format_renewal_options(key.options.key)})"
     )
 

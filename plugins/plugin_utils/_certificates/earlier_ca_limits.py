@@ -18,7 +18,7 @@ from ...module_utils._base.errors import FormatError, record_missing_library
 from ...module_utils._base.formats import x509_loading
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.messages import Message
-from ...module_utils._base.playbook_names import ROTATE
+from ...module_utils._base.playbook_names import APPLY
 from ...module_utils._base.remedies import Remedy
 from ...module_utils._pki.ca import name_constraints
 from ...module_utils._pki.keys import root_certificates
@@ -112,6 +112,6 @@ def _explain(location: str, certificate: Certificate, options: list[str]) -> Mes
     )
     remedy = Remedy(
         "Revoke it with the module revoked_certificates or issuer_revocation, and set its option vault. Then run "
-        f"{ROTATE.name}, which renews the certificates whose chain has it"
+        f"{APPLY.name}, which renews the certificates whose chain has it"
     )
     return Message("earlier-ca-certificate-lacks-limits", escape_controls(cause), remedy, location, certificate.key_id)

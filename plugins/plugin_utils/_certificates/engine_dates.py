@@ -18,7 +18,7 @@ from ...module_utils._base import messages
 from ...module_utils._base.errors import KeyopsError, VaultError, record_missing_library
 from ...module_utils._base.formats import times
 from ...module_utils._base.messages import Message
-from ...module_utils._base.playbook_names import ROTATE
+from ...module_utils._base.playbook_names import APPLY
 from ...module_utils._pki.ca import crl_dates
 from ...module_utils._pki.ca.authority import CertificateAuthority, get_utc_time
 from ...module_utils._protocol.revoked_certificates import CaDates
@@ -44,7 +44,7 @@ def record_mounts(vault: Vault | None, mounts: Collection[str]) -> None:
     try:
         engine_mounts.add(vault, mounts)
     except VaultError as error:
-        cause = f"the status may lack a PKI engine until {ROTATE.playbook} records it: {error.cause}"
+        cause = f"the status may lack a PKI engine until {APPLY.playbook} records it: {error.cause}"
         messages.report(Message("unrecorded-pki-engine", cause, error.remedy))
 
 

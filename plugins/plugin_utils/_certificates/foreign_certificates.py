@@ -17,7 +17,7 @@ from collections.abc import Collection
 
 from ...module_utils._base.errors import CertificateRefused, KeyopsError
 from ...module_utils._base.messages import Message
-from ...module_utils._base.playbook_names import ROTATE
+from ...module_utils._base.playbook_names import APPLY
 from ...module_utils._base.remedies import offer
 from ...module_utils._pki.ca import trusted_cas
 from ...module_utils._pki.discovery import describe
@@ -106,7 +106,7 @@ def explain_kept(item: KeyItem, key_id: str, missing: Collection[str], obstacle:
     place = (item["key"] or path).partition("?")[0]
     finding = describe.escape_for_display(f"it lacks {', '.join(missing)}. It is kept, because {obstacle}")
     remedy = (
-        f"Correct the item. Or, to get the declared certificate anyway, run {ROTATE.playbook} with "
+        f"Correct the item. Or, to get the declared certificate anyway, run {APPLY.playbook} with "
         f"{format_renewal_options(place)}; "
     ) + offer(f"to replace the key too, with {format_rotation_option(key_id)}", "replace_key", key_id=key_id)
     cause = f"{path}: another tool installed this certificate, and {finding}"

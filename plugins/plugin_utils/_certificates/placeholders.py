@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from ...module_utils._base.messages import Message
 from ...module_utils._base.option_specs import SELF_SIGNED
-from ...module_utils._base.playbook_names import PROVISION, ROTATE
+from ...module_utils._base.playbook_names import APPLY
 from ...module_utils._base.remedies import Remedy
 from .._state.ledger.commands import format_renewal_options
 
@@ -38,8 +38,8 @@ def explain_kept(key: str, path: str, key_id: str) -> Message:
     place = (key or path).partition("?")[0]
     cause = f"{path}: this certificate is self-signed, and stays in service although a CA is configured"
     remedy = Remedy(
-        f"If clients have pinned it, set issuer: false in its item. Otherwise give the key a purpose and run "
-        f"{PROVISION.playbook}, or run {ROTATE.playbook} with {format_renewal_options(place)}"
+        f"If clients have pinned it, set issuer: false in its item. Otherwise run {APPLY.playbook}, either after "
+        f"you have given the key a purpose, or with {format_renewal_options(place)}"
     )
     return Message("kept-placeholder", cause, remedy, place, key_id)
 
@@ -53,5 +53,5 @@ def offer_root_change() -> Remedy:
     """Return the remedy for such a root, if its item has another issuer."""
     return Remedy(
         "Set issuer: self_signed for its key or, to have the other issuer certify the key, remove the certificate and "
-        f"run {PROVISION.playbook}"
+        f"run {APPLY.playbook}"
     )

@@ -55,7 +55,7 @@ def _record_chain(vault: Vault, host: str, certificate: IssuedCertificate) -> No
 
 def _drop_certificate(plan: CertificatePlan) -> CertificatePlan:
     rotate = offer(
-        f"If the CA is in keyops_keys, run {choose('rotate', 'the play that declares it')} for its host and then "
+        f"If the CA is in keyops_keys, run {choose('apply', 'the play that declares it')} for its host and then "
         "repeat this run",
         "investigate",
     )

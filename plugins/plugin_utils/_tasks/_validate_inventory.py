@@ -20,8 +20,8 @@ from .._workflows.validation.inventory_mistakes import Host, find_unarchived, re
 
 _UNARCHIVED_REMEDY = "Set keyops_vault and keyops_recovery_groups for the host, or set archive: false on the key."
 _NEVER_VALIDATED = (
-    "all hosts: secrets, keyops_tokens, keyops_exports, the settings of single playbooks such as rotate and audit, "
-    "and the state of hosts, tokens, the vault and the CAs. Use provision --check where those are available"
+    "all hosts: secrets, keyops_tokens, keyops_exports, the settings of single playbooks such as apply and audit, "
+    "and the state of hosts, tokens, the vault and the CAs. Use apply --check where those are available"
 )
 
 

@@ -36,7 +36,7 @@ from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.formats.record import check_id
 from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._base.messages import Message
-from ...module_utils._base.playbook_names import PROVISION
+from ...module_utils._base.playbook_names import APPLY
 from ...module_utils._base.remedies import Remedy
 from ...module_utils._protocol import disk_keys
 from ...module_utils._protocol.applied_keys import Options
@@ -314,7 +314,7 @@ def _list_offline_cas(task: _Task, state: RotationState) -> list[str]:
     if not state.scope.renews:  # otherwise they are inspected, if their host is switched on
         for key in keys:
             state.progress.of(key).is_stopped = True
-            remedy = f"To change it, run {PROVISION.name} without offline in its issuers"
+            remedy = f"To change it, run {APPLY.name} without offline in its issuers"
             task.show(escape_controls(f"{task.host}: {key} is skipped, because its CA is offline. {remedy}."))
     return keys
 
@@ -668,5 +668,5 @@ def _report_missing_keys(state: RotationState) -> None:
             messages.report(*key.messages)
             state.progress.fail(key.key, lost_keys.prepend_advice(advice, problem))
         elif key.plan.state == "missing" and not problem:
-            remedy = Remedy(f"Generate it with {PROVISION.playbook}", advice.steps)
+            remedy = Remedy(f"Generate it with {APPLY.playbook}", advice.steps)
             messages.report(Message("key-not-generated-yet", f"{advice.text}{key.key} does not exist", remedy, key.key))

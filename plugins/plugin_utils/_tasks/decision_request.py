@@ -139,7 +139,7 @@ def _choose_keys(task: ControllerTask[protocol.Options]) -> list[str]:
         if any(reason.startswith(_HELD) for reason in reasons.values()):
             remedy += ", or " + offer("release their holds first", "request_decision", purpose="lift_hold")
         if any(reason.startswith(_IN_USE) for reason in reasons.values()):
-            remedy += ". To end the use of a disk key, rotate it, retire its host, or provision with retired: true"
+            remedy += ". To end the use of a disk key, rotate it, retire its host, or run apply with retired: true"
         raise OptionError(text, remedy)
     cause = f"{len(left_out)} keys are left out: {join_first(left_out, 20)}"
     messages.report(Message("keys-left-out-of-decision", cause))

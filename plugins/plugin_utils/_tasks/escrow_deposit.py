@@ -239,7 +239,7 @@ def _choose_keys(survey: Survey, group: str) -> tuple[list[ArchivedKey], list[Me
 
     if not keys:
         names = _collect_group_names(other_keys)
-        archive = offer("add it to keyops_recovery_groups, and run the playbook archive", "run", playbook="archive")
+        archive = offer("add it to keyops_recovery_groups, and run the playbook apply", "run", playbook="apply")
         suggestion = suggest(group, names)
         cause = f"group: no record in this vault names a recovery group {group!r}{suggestion}"
         raise OptionError(cause, Remedy() if suggestion else archive)

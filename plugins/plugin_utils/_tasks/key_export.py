@@ -279,7 +279,7 @@ def _check_standing(
                 export_owners.check_banned_key(export, key, owners[export["dest"]], banned[key_id])
             if key_id in frozen:
                 remedy = offer(
-                    f"To replace it, run rotate with {format_rotation_option(key_id)}", "replace_key", key_id=key_id
+                    f"To replace it, run apply with {format_rotation_option(key_id)}", "replace_key", key_id=key_id
                 )
                 raise FrozenRefused(f"key {key_id[:16]}... is frozen: {frozen[key_id].reason}", remedy)
             if usage not in signing_usages:

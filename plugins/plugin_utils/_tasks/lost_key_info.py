@@ -796,15 +796,15 @@ def _describe_unknown_host(task: ControllerTask[protocol.Options]) -> KeyopsErro
 
 
 def _offer_signing_keys(task: ControllerTask[protocol.Options]) -> Remedy:
-    """Return how to generate the host's signing keys: with the playbook provision, with teams' plays, or with both."""
+    """Return how to generate the host's signing keys: with the playbook apply, with teams' plays, or with both."""
     declared = task.list_key_locations(task.host) or ()
     managers = key_managers.read(task.vault, task.host, declared)
     plays = _join_commands(manager.offer_play(task.inventory) for manager in managers.list_plays())
-    provision = offer("For signing keys, run provision", "run", playbook="provision") + "."
+    generate = offer("For signing keys, run apply", "run", playbook="apply") + "."
     if not plays.text:
-        return provision
+        return generate
     own = "Only your own play generates its signing keys. " + plays
-    return provision + " " + own if declared else own
+    return generate + " " + own if declared else own
 
 
 def _find_expected_by_owner(

@@ -160,7 +160,7 @@ def _accept_new_vault(task: ControllerTask[protocol.Options], reason: str) -> tu
     verb = "would be" if task.check_mode else "was"
     return True, (
         f"This vault {verb} accepted for hosts whose keys were archived elsewhere. "
-        "Run the playbook archive: until then, this vault cannot recover their keys."
+        "Run the playbook apply: until then, this vault cannot recover their keys."
     )
 
 

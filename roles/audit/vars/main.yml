@@ -12,7 +12,7 @@ __keyops_audit_groups: >-
 __keyops_audit_vouched: >-
   {{ (__keyops_audit_sampled.samples.vouched_certificates | map('extract', hostvars) | map(attribute='keyops_vouched_certificates', default=[]) | list
       + [keyops_vouched_certificates]) | select | flatten(levels=1) | unique }}
-# Each host's settings for the playbook rotate. The issuer's secrets are not read, because an auditor may not have them.
+# Each host's settings for the playbook apply. The issuer's secrets are not read, because an auditor may not have them.
 # hostvars lacks the play's variables. The first host's value stands for them, unless it is that host's own.
 __keyops_audit_renewal: >-
   {%- set own = hostvars[inventory_hostname] -%}

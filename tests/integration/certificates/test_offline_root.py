@@ -73,7 +73,7 @@ def test_the_ceremony_renews_what_waited_for_the_key(tmp_path: Path) -> None:
 
     output = play(tmp_path, "rotate", day=315)
     assert "is needed now: its CRL expires" in output and "issuing.key is due" in output
-    assert "inventory.json keyops.lifecycle.rotate" in output
+    assert "inventory.json keyops.lifecycle.apply" in output
     assert "Bring the host and key of the offline CA" in play(tmp_path, "status", day=315)
     assert not key.exists()
 

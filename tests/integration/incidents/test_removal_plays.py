@@ -41,6 +41,13 @@ def _fail(site: Site, command: str, error_class: str, **variables: object) -> st
     return output
 
 
+def _record_new_group(site: Site) -> None:
+    """Record the changed group without a handover. The run may fail, because no quorum is left for the old keys."""
+    (group,) = site.firm.groups()
+    group.update(lost=["anna", "ben"], successors={"anna": "dora", "ben": "emil"})
+    site.play("agents", keyops_recovery_groups=[group])
+
+
 def _add_archived_key(site: Site) -> str:
     site.declare()
     site.provision()
@@ -84,27 +91,30 @@ def test_provision_keeps_an_absent_key_of_lost_agents(site):
 
 
 @pytest.mark.full
-def test_rotate_removes_an_old_key_only_after_archive_has_sealed_it_again(site):
+def test_rotate_removes_an_old_key_only_after_apply_has_sealed_it_again(site):
     key_id = _add_archived_key(site)
     site.rotate(key_id)
     site.replace_quorum()
-    assert "run the playbook archive" in _succeed(site, "rotate -e keyops_rotate_keep=0d")
+    assert "run the playbook apply" in _succeed(site, "rotate -e keyops_rotate_keep=0d")
     assert site.has(key_id)
-    _succeed(site, "archive")
-    _succeed(site, "rotate -e keyops_rotate_keep=0d")
-    assert not site.has(key_id)
+    _record_new_group(site)
+    _succeed(site, "apply")
+    site.prove_once()
+    output = _succeed(site, "rotate -e keyops_rotate_keep=0d")
+    assert not site.has(key_id), output[-3000:]
     assert site.recover(key_id) == key_id
 
 
 @pytest.mark.full
-def test_deliver_keeps_a_key_of_former_agents_until_archive_has_sealed_it_again(site):
+def test_deliver_keeps_a_key_of_former_agents_until_apply_has_sealed_it_again(site):
     key_id = _add_archived_key(site)
     export = {"dest": str(site.directory / "owner.p8"), "format": "pkcs8", "password": removal_site.PASSWORD}
     export["keys"] = [{"key": site.keys[0]["key"]}]
     site.replace_quorum()
-    assert "run the playbook archive" in _fail(site, "deliver", "NotArchivedRefused", keyops_exports=[export])
+    assert "run the playbook apply" in _fail(site, "deliver", "NotArchivedRefused", keyops_exports=[export])
     assert site.has(key_id)
-    _succeed(site, "archive", keyops_exports=[export])
+    _record_new_group(site)
+    _succeed(site, "apply", keyops_exports=[export])
     _succeed(site, "deliver", keyops_exports=[export])
     assert not site.has(key_id)
     assert site.recover(key_id) == key_id

@@ -90,7 +90,6 @@ def test_a_host_words_its_warning_for_the_play_and_it_appears_once(project):
     output = project.play(site("shop")).require_success()
 
     assert output.count("so a rotation refuses this key") == 1
-    assert "so rotate refuses" not in output
 
 
 def test_an_option_for_a_later_call_does_not_fail_an_earlier_one(project):

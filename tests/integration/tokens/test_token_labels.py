@@ -110,7 +110,7 @@ def test_rotation_is_finished_after_a_kill_at_each_write(site: DeviceSite) -> No
     for number in itertools.count(1):
         was_killed = site.kill("rotate", number, key_ids=[key_id])
         if "www" not in site.list_private_labels():
-            assert "Finish it with the playbook rotate" in read_messages(site.run("provision", {}))
+            assert "Finish it with the playbook apply" in read_messages(site.run("provision", {}))
         site.succeed("rotate", key_ids=[key_id])
         old_key_id, key_id = key_id, site.provision()
         assert key_id != old_key_id

@@ -56,8 +56,7 @@ def test_a_ca_host_outside_the_run_matters_only_until_the_ca_exists(tmp_path, ho
     for outcome in (predicted, refused):
         assert [failure["error_class"] for failure in outcome.failures] == ["FileMissing"]
         assert (
-            outcome.message.count("its item is on ca1, which is not in this run.\nRemedy: Run provision for ca1 first")
-            == 1
+            outcome.message.count("its item is on ca1, which is not in this run.\nRemedy: Run apply for ca1 first") == 1
         )
         assert f"{second['key']}, {leaf['key']}" in outcome.message and independent["key"] not in outcome.message
     assert f"{leaf['key']}: would be created, would be given a CSR, NOT certified" in predicted.output

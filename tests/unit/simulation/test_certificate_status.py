@@ -58,7 +58,7 @@ def test_a_fleet_with_only_signing_keys_misses_its_rotations(simulation, is_ca_o
         world.clock.advance(days=days)
         assert read_states(simulation) == {"api": state}
     screen = show(simulation, succeeds=False)
-    assert "api.key: expired" in screen and "CRL EXPIRED" in screen and "keyops.lifecycle.rotate" in screen
+    assert "api.key: expired" in screen and "CRL EXPIRED" in screen and "keyops.lifecycle.apply" in screen
 
     host.is_reachable = True
     simulation.run(Run("rotate"))

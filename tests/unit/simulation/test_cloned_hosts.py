@@ -19,7 +19,7 @@ from simulation.steps.sharing import declare_address
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import VaultUnavailable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.provisioning import cloned_keys
 
-COMMAND = re.compile(r"keyops\.lifecycle\.rotate -e keyops_rotate_key_ids=(\w+) --limit (\w+),")
+COMMAND = re.compile(r"keyops\.lifecycle\.apply -e keyops_rotate_key_ids=(\w+) --limit (\w+),")
 
 
 def run(simulation, playbook, limit=None, **variables):

@@ -33,7 +33,7 @@ def test_a_damaged_slot_fails_the_audit_and_the_status_until_provision(disk_site
 
     status = disk_site.run("status", succeeds=False)
     assert "1 protected, 1 stale" in status.screen and "2 recoverable" in status.screen
-    assert "1 volume(s)" in status.message and status.remedies[0]["playbook"] == "provision"
+    assert "1 volume(s)" in status.message and status.remedies[0]["playbook"] == "apply"
     assert "STALE" in disk_site.run("status", succeeds=False, find=luks_images.read_uuid(disk_site.image)).screen
     disk_site.run("status", find="host2")
 

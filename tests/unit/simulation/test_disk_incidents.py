@@ -214,7 +214,7 @@ def test_a_released_key_awaits_rotation(disk_site):
         released_disk_keys.add_note(vault, [disk_site.key_id], released_disk_keys.RequestNote("1" * 64))
         assert location_notes.derive_from_records(vault) == {}
     screen = disk_site.run("status").screen
-    assert "1 released" in screen and "keyops.lifecycle.rotate" in screen
+    assert "1 released" in screen and "keyops.lifecycle.apply" in screen
     disk_site.run("rotate")
     assert disk_site.read_states() == ["protected"]
 
@@ -275,4 +275,4 @@ def test_a_deposit_does_not_ask_to_archive_a_replaced_key(disk_site):
     with contextlib.closing(open_vault(options, True, False)) as vault:
         keys, [warning] = escrow_deposit._choose_keys(read_survey(vault, []), "notary")
     assert len(keys) == 1
-    assert warning.cause.startswith("1 replaced") and "Run archive" not in warning.format()
+    assert warning.cause.startswith("1 replaced") and "Run apply" not in warning.format()

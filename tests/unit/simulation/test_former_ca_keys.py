@@ -100,7 +100,7 @@ def test_compromise_revokes_with_the_former_key(site):
 @pytest.mark.full
 def test_retire_host_revokes_with_the_former_key(site):
     site.replace_ca_key()
-    assert "run rotate" in site.succeed("retire_host", keyops_host="web1", keyops_reason="scrapped").screen
+    assert str(site.first_crl) in site.succeed("retire_host", keyops_host="web1", keyops_reason="scrapped").screen
     assert site.is_first_leaf_revoked()
 
 

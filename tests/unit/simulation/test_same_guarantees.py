@@ -77,8 +77,8 @@ def write_off_archive(office):
         assert not outcome.succeeded
         assert [problem.id for problem in outcome.problems] == ["unrecoverable-key-in-use"]
         assert "its archive was written off" in outcome.message
-        assert "Remedy: Run the playbook archive" in outcome.message
-        office.succeed("archive", "mail1")
+        assert "which archives it for today's agents" in outcome.message
+        office.succeed("apply", "mail1")
     else:
         office.run_nightly()
 

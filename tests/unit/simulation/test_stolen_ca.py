@@ -207,7 +207,7 @@ def test_a_new_certificate_or_chain_cures_a_revoked_chain_and_keeps_a_pinned_key
 
 def test_the_status_has_the_dates_of_new_cas(tmp_path):
     site = TwoTiers(tmp_path)
-    hint = "for your own CA, rotate the hosts that it has certified"
+    hint = "for your own CA, run apply for the hosts that it has certified"
 
     screen = site.play("status").screen
     assert hint not in screen and screen.count("CRL expires") == 2

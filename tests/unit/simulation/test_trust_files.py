@@ -283,7 +283,7 @@ def test_compromise_fails_until_an_interrupted_switch_is_finished(fleet, tmp_pat
 
     stolen = shutil.copy(fleet.members[1]["certificate"], tmp_path)
     incident = {"keyops_compromised_certificate": stolen, "keyops_reason": "theft"}
-    fleet.run("compromise", "Run rotate to finish the switch", **incident)
+    fleet.run("compromise", "Run apply to finish the switch", **incident)
     fleet.run("rotate")
     fleet.run("compromise", **incident)
     assert manager.read("first").loads > 1

@@ -118,7 +118,7 @@ def test_a_key_without_a_certificate_is_present_unless_it_is_lost(site):
     screen = site.show_status(succeeds=False)
     assert "other.key: its recovery was requested on" in screen and "was present" not in screen
     assert "lifecycle.recover -e keyops_host=host1" in screen and screen.count("lifecycle.agents") == 1
-    assert "lifecycle.provision" not in screen
+    assert "lifecycle.apply" not in screen
 
     site.world.clock.advance(days=2)
     screen = site.show_status(succeeds=False)

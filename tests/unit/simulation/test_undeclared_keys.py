@@ -370,11 +370,11 @@ def test_status_advises_no_provisioning_for_a_missing_key_without_an_item(fleet:
     fleet.run("provision")
     Path(item["key"]).unlink()
     fleet.run("rotate", succeeds=False)
-    assert "lifecycle.provision" in fleet.run("status", succeeds=False).screen
+    assert "lifecycle.apply" in fleet.run("status", succeeds=False).screen
 
     fleet.items.remove(item)
     screen = fleet.run("status").screen
-    assert "lifecycle.provision" not in screen and "to keyops_keys" in screen
+    assert "lifecycle.apply" not in screen and "to keyops_keys" in screen
 
 
 def assert_names_play(text: str, variable: str = "") -> None:

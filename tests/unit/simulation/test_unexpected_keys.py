@@ -157,7 +157,7 @@ def test_status_says_how_to_end_a_rollback_by_hand(simulation):
 
     status = simulation.run(Run("status"))
     assert not status.succeeded and "KL064" in status.message
-    assert f"rotate -e keyops_rotate_key_ids={former.key_id}" in status.screen
+    assert f"apply -e keyops_rotate_key_ids={former.key_id}" in status.screen
     accept_loss(simulation, item)
     rotate(simulation, item)
     assert "UNUSABLE" not in succeed(simulation, "status").screen

@@ -125,7 +125,7 @@ def test_restore_host_prints_the_play_that_has_only_signing_keys(simulation):
         path.unlink()
 
     message = team.play("restore_host", **HOST).message
-    assert "site.yml --limit host1" in message and "run provision" not in message
+    assert "site.yml --limit host1" in message and "run apply" not in message
 
     team.run_own_play()
     assert Path(team.item["key"]).exists()

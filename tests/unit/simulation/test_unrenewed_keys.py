@@ -179,7 +179,7 @@ def test_a_key_whose_archive_is_written_off_is_a_problem_until_it_is_archived_ag
     item["archive"] = False
     assert rotate({}).succeeded
     del item["archive"]
-    problem_ends.check("unrecoverable-key-in-use", rotate, "playbook archive", lambda _: fleet.run("archive"))
+    problem_ends.check("unrecoverable-key-in-use", rotate, "playbook apply", lambda _: fleet.run("apply"))
 
 
 def test_an_old_key_that_no_run_archives_is_a_problem_once_its_retention_has_passed(fleet: Fleet) -> None:

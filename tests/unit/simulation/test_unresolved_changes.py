@@ -87,7 +87,7 @@ def test_a_rollback_is_shown_until_a_rotation_resolves_it(simulation, cause):
     simulation.run(Run("audit"))
     assert simulation.counts["3: the audit shows a certificate that is rolled_back"] == 1
     screen = simulation.run(Run("status")).screen
-    assert "ROLLED BACK" in screen and "keyops.lifecycle.rotate" in screen
+    assert "ROLLED BACK" in screen and "keyops.lifecycle.apply" in screen
 
     host.set_service_fault("nginx", "")
     restored = Path(item["certificate"]).read_bytes()

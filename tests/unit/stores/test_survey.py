@@ -196,7 +196,7 @@ def test_both_keys_of_an_interrupted_switch_are_identified(bench, monkeypatch):
     assert host.list_roles() == {new_id[:ID_DIGITS]: "in use", old_id[:ID_DIGITS]: "predecessor"}
     assert host.audit() == set()
     refusal = host.check_retirement()
-    assert [(remedy["action"], remedy["playbook"]) for remedy in refusal["remedies"]] == [("run", "rotate")]
+    assert [(remedy["action"], remedy["playbook"]) for remedy in refusal["remedies"]] == [("run", "apply")]
     assert "id=" not in refusal["msg"]
 
     bench.succeed("rotate", keys=[host.item], **bench.archiving)

@@ -32,7 +32,7 @@ from .import_files import ImportSource, ListedFile
 _NO_CERTIFICATE = "no certificate shows what this key is for; put its certificate into the directory, and run again"
 _ONLY_VOUCHED_CERTIFICATES = (
     "its certificates are vouched for, so none shows what this key is for, and an import declares no usage; list the "
-    "file in keyops_keys with its usage and accept_declared_usage: true, and run archive"
+    "file in keyops_keys with its usage and accept_declared_usage: true, and run apply, or archive for a keystore"
 )
 
 

@@ -25,7 +25,7 @@ from ..._base.formats.serial_numbers import SerialNumber
 from ..._base.host_task import FlowResult, HostTask
 from ..._base.locations.location import KeyLocation
 from ..._base.messages import Message
-from ..._base.playbook_names import PROVISION, ROTATE
+from ..._base.playbook_names import APPLY
 from ..._base.remedies import Remedy
 from ..._pki.ca import crl_dates, former_keys, former_names, shared_revocations
 from ..._pki.ca.authority import CertificateAuthority
@@ -268,7 +268,7 @@ class _Merger:
             if former.is_needed():
                 cause = f"{_describe(former)} is missing, so its CRL is not renewed"
                 remedy = Remedy(
-                    f"Restore it and run {ROTATE.name}; or replace its certificates, and remove {former.certificate}"
+                    f"Restore it and run {APPLY.name}; or replace its certificates, and remove {former.certificate}"
                 )
                 self._report_unrenewed(former, cause, remedy)
 
@@ -278,7 +278,7 @@ class _Merger:
             with personal_keys.open_keys(params, ["key"]):
                 pass
         cause = f"{_describe(former)} can be removed, because its last recorded certificate has expired"
-        remedy = Remedy(f"give it an item of its own with state: absent, and run {PROVISION.name}")
+        remedy = Remedy(f"give it an item of its own with state: absent, and run {APPLY.name}")
         messages.report(Message("removable-former-ca-key", cause, remedy, former.certificate, former.ca.key_id))
 
     def _note_renewal(self, outcome: _Outcome) -> None:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Protocol, runtime_checkable
 from ..._base.errors import KeyNotFound, KeyopsError, PossessionNotProven
 from ..._base.messages import Message
 from ..._base.model import KeyFacts
-from ..._base.playbook_names import PROVISION
+from ..._base.playbook_names import APPLY
 from ..._base.remedies import offer
 from ..._pki.usage import csr_profiles
 from ..._protocol.challenge import Challenge
@@ -106,5 +106,5 @@ class ProvingStore(Protocol):
 
 def explain_missing_key() -> KeyNotFound:
     """Return the error for a key that is to sign, but does not exist."""
-    remedy = offer(f"generate it with private_key or {PROVISION.playbook}", "run", playbook="provision")
+    remedy = offer(f"generate it with private_key or {APPLY.playbook}", "run", playbook="apply")
     return KeyNotFound("there is no key", remedy)

@@ -32,6 +32,7 @@ from ..._base.errors import (
 from ..._base.formats import x509_loading
 from ..._base.messages import Message
 from ..._base.model import KeyFacts
+from ..._base.playbook_names import APPLY
 from ..._base.remedies import offer
 from ..._pki.keys import certificate_parts, reference
 from ..._pki.usage import eligibility, signing_evidence, usages
@@ -194,8 +195,8 @@ def _build_evidence_subject(
         certificates = evidences.read_named_certificates(certificate_paths)
     except FileMissing as error:
         correct = offer("correct the path", "correct")
-        provision = offer("have the key certified with the playbook provision", "run", playbook="provision")
-        raise FileMissing(str(error), correct + ", or " + provision) from error
+        run = offer(f"have the key certified with {APPLY.playbook}", "run", playbook="apply")
+        raise FileMissing(str(error), correct + ", or " + run) from error
     return evidences.KeyToExamine(facts, path, item["usage"], certificates, item["accept_declared_usage"])
 
 
@@ -283,10 +284,10 @@ def _describe_missing_key(
                 return SourceKey(item, None, key["key_id"])
     if not missing_ok:
         correct = offer("correct the path", "correct")
-        provision = offer("generate the key with the playbook provision", "run", playbook="provision")
+        run = offer(f"generate the key with {APPLY.playbook}", "run", playbook="apply")
         raise KeyNotFound(
             f"there is no key at {item['key']}, and it was not exported from there before",
-            correct + ", or " + provision,
+            correct + ", or " + run,
         )
     return SourceKey(item, None, None)
 

@@ -11,7 +11,6 @@ from __future__ import annotations
 import stat
 
 from ..._base.messages import Message
-from ..._base.playbook_names import choose
 from ..._base.remedies import Remedy, offer
 
 
@@ -40,7 +39,7 @@ def explain_public_mode(path: str, mode: int) -> Message:
     if mode & stat.S_IROTH:
         cause += (
             ". A new key does not inherit that, and a service may rely on it, so "
-            f"{choose('rotate', 'a rotation')} refuses this key until its item has a mode"
+            "a rotation refuses this key until its item has a mode"
         )
     remedy = offer("give mode: '0600', or mode: '0640' with the service's group as group", "correct")
     return Message("world-readable-key", cause, remedy, place=path)
@@ -48,9 +47,6 @@ def explain_public_mode(path: str, mode: int) -> Message:
 
 def explain_hard_links(path: str) -> Message:
     """Return why a file with other hard links is not rotated."""
-    cause = (
-        f"{path}: it has other hard links, which would keep the old content, so {choose('rotate', 'a rotation')} "
-        "refuses this key"
-    )
+    cause = f"{path}: it has other hard links, which would keep the old content, so a rotation refuses this key"
     text = "List them with find -samefile, and remove them or replace them with symbolic links"
     return Message("hard-linked-key-file", cause, offer(text, "remove_links", path=path), place=path)

@@ -23,7 +23,7 @@ from ..._base.errors import KeyExists, KeyopsError, OptionError
 from ..._base.locations.capabilities import Capabilities
 from ..._base.locations.location import KeyLocation, StoreKind
 from ..._base.messages import Message
-from ..._base.playbook_names import ROTATE, choose
+from ..._base.playbook_names import APPLY, choose
 from ..._base.remedies import offer
 from ..._pki.keys import usage_attribute
 from ..._protocol.private_key import KeyItem
@@ -186,8 +186,8 @@ def _explain_mismatch(spec: KeySpec, existing: ExistingKey, differences: str) ->
         remedy = offer(_HOW_TO_ENCRYPT, "correct") + ". Other remedies: " + remedy
     remedy += choose(f", {replacement}", under_apply="")  # apply ignores the values that replace a key
     if spec.algorithm and existing.facts.algorithm != spec.algorithm:
-        text = f"To change the algorithm of a key in use, run {ROTATE.playbook}"
-        remedy += ". " + offer(text, "run", playbook="rotate")
+        text = f"To change the algorithm of a key in use, run {APPLY.playbook}"
+        remedy += ". " + offer(text, "run", playbook="apply")
         by_name = KeyLocation.parse(spec.key).kind.locate_by_name(spec.key)
         if by_name and by_name != spec.key:  # rotate does not replace a key that is selected by its ID
             change = offer("First remove id= from its URI", "set_option", key=spec.key, option="key", value=by_name)

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 
 from ..._base.errors import KeyExists, KeyopsError, OptionError, TokenAmbiguous, TokenError, TokenMissing
 from ..._base.locations.uri import TokenUri
-from ..._base.playbook_names import ROTATE
+from ..._base.playbook_names import APPLY
 from ..._base.remedies import offer
 from ..._pki.keys import token_label_pairs
 from ..._pki.tokens import capabilities, new_objects, objects, session
@@ -228,7 +228,7 @@ class OpenToken:
         if not matches:
             return None
         if len(matches) > 1:
-            finish = offer(f"If a rotation was interrupted, finish it with {ROTATE.playbook}", "run", playbook="rotate")
+            finish = offer(f"If a rotation was interrupted, finish it with {APPLY.playbook}", "run", playbook="apply")
             raise TokenAmbiguous(
                 "the URI matches several keys",
                 finish + f"; otherwise {objects.advise_selection(matches)}: {objects.describe_private_keys(matches)}",

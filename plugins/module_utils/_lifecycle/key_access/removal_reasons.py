@@ -18,7 +18,7 @@ from collections.abc import Iterable
 
 from ..._base.errors import RotationRefused
 from ..._base.messages import Message
-from ..._base.playbook_names import PROVISION, ROTATE
+from ..._base.playbook_names import APPLY
 from ..._base.remedies import Remedy, offer
 from . import removal_evidence
 from .removal_evidence import RemovalEvidence
@@ -80,7 +80,7 @@ def _suffices(kind: type[RemovalEvidence], is_ca: bool, only_signs: bool) -> boo
 def explain_kept(location: str, key_id: str, is_ca: bool) -> Message:
     """Return the message for a key that stays for lack of a reason, with the way to remove it."""
     kept = f"{location}: the key {key_id[:16]}... is kept, because"
-    remove = f"give it an item of its own with state: absent, and run {PROVISION.name}"
+    remove = f"give it an item of its own with state: absent, and run {APPLY.name}"
     if is_ca:
         remedy = Remedy(f"Once no certificate depends on it, {remove}")
         return Message("kept-ca-key", f"{kept} it is a CA's", remedy, location, key_id)
@@ -113,9 +113,9 @@ def explain_second_label(location: str) -> RotationRefused:
     text = "set destroy_unarchived: true in its item"
     waive = offer(text, "set_option", key=location, option="destroy_unarchived", value="true")
     later_steps = (
-        f", and run {PROVISION.name}. If that is a root, have clients trust it. Then name it in the issuers, and run "
-        f"{ROTATE.name}. Once no certificate depends on the old key, set state: absent in its item, and run "
-        f"{PROVISION.name}. To lose the old key at the switch instead, "
+        f", and run {APPLY.name}. If that is a root, have clients trust it. Then name it in the issuers, and run "
+        f"{APPLY.name}. Once no certificate depends on the old key, set state: absent in its item, and run "
+        f"{APPLY.name}. To lose the old key at the switch instead, "
     )
     return RotationRefused(
         f"{location}: this CA's key is not replaced, because its token cannot relabel it, so the switch would destroy "

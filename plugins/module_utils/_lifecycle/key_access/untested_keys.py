@@ -14,7 +14,7 @@ import os
 
 from ..._base.errors import TokenError
 from ..._base.fs import safe_files
-from ..._base.playbook_names import PROVISION
+from ..._base.playbook_names import APPLY
 from ..._base.remedies import offer
 from ..._pki.tokens.library import TokenFacts
 
@@ -48,7 +48,7 @@ class UntestedKeys:
 
 def explain(label: str) -> TokenError:
     """Return why a noted key is not used, with the remedy."""
-    remedy = offer(f"run {PROVISION.playbook}", "run", playbook="provision")
+    remedy = offer(f"run {APPLY.playbook}", "run", playbook="apply")
     return TokenError(
         f"an interrupted run has left the new key {label!r} untested", remedy + ", or private_key with this key"
     )

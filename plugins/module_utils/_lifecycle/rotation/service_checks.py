@@ -25,7 +25,7 @@ from ..._base.errors import KeyopsError, StateError
 from ..._base.formats import canonical, times
 from ..._base.locations.location import KeyLocation, build_successor_name
 from ..._base.messages import Message
-from ..._base.playbook_names import ROTATE
+from ..._base.playbook_names import APPLY
 from ..._base.remedies import Remedy, offer
 from ..._pki.keys import pem
 from ..._protocol.key_services import Confirmation, ConfirmationRow, KeyItem, Previous, VerifyOption
@@ -296,5 +296,5 @@ def _describe_rejected(item: KeyItem, state_dir: str) -> tuple[str, Remedy]:
     if not certificate_restore.was_supplied(rejected):
         return certificate_restore.describe_rejected(certificate_item, state_dir), remedies.NONE
     path = build_successor_name(rotation_files.build_base_path(item, "certificate"))
-    remedy = f"To try another certificate, replace that file; to withdraw the change, remove it. Then run {ROTATE.name}"
+    remedy = f"To try another certificate, replace that file; to withdraw the change, remove it. Then run {APPLY.name}"
     return f"The next rotation installs {path} again", Remedy(remedy)

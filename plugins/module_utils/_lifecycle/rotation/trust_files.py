@@ -26,7 +26,7 @@ from ..._base.formats import canonical, x509_loading
 from ..._base.fs import safe_directories, safe_files
 from ..._base.host_task import FlowResult, HostTask
 from ..._base.messages import Message
-from ..._base.playbook_names import PROVISION, ROTATE
+from ..._base.playbook_names import APPLY
 from ..._base.remedies import Remedy, offer
 from ..._pki.ca import crl_sets, shared_issuer_names, trust_entries, trusted_cas
 from ..._pki.ca.trust_entries import Entry
@@ -136,9 +136,9 @@ class _Update:
 
         cause = "its certificate is another key's" if key.mismatch else "the key or its certificate is missing"
         if key.is_half_switched:
-            repair = offer(f"Run {ROTATE.name} to finish the switch to its new key", "run", playbook="rotate")
+            repair = offer(f"Run {APPLY.name} to finish the switch to its new key", "run", playbook="apply")
         else:
-            certify = offer(f"Run {PROVISION.name} for a matching certificate", "run", playbook="provision")
+            certify = offer(f"Run {APPLY.name} for a matching certificate", "run", playbook="apply")
             repair = "If the key was removed or overwritten, put it back. " + certify
         error = StateError(
             f"{key.item['key']}: its services cannot load the current roots and CRLs, and may still accept a revoked "
@@ -402,7 +402,7 @@ class _Update:
 
 
 def _offer_replacement() -> Remedy:
-    return offer(f"Run {ROTATE.name} to replace the certificates that depend on it", "run", playbook="rotate")
+    return offer(f"Run {APPLY.name} to replace the certificates that depend on it", "run", playbook="apply")
 
 
 def _explain_kept(path: str, entry: Entry) -> Message:

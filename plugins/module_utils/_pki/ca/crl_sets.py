@@ -21,7 +21,7 @@ from ..._base import remedies
 from ..._base.errors import FormatError, StateError, record_missing_library
 from ..._base.formats import lead_times, times, x509_loading
 from ..._base.formats.serial_numbers import SerialNumber
-from ..._base.playbook_names import ROTATE, choose
+from ..._base.playbook_names import APPLY, choose
 from ..._base.remedies import Remedy, offer
 from ..._protocol.key_services import CrlDates, SourcedCrl, TrustRequest
 from ..keys import der, pem
@@ -108,7 +108,7 @@ def _has_next_update(crl: x509.CertificateRevocationList) -> bool:
 
 def offer_renewal() -> Remedy:
     """Return the remedy for a CRL that expires."""
-    renew = remedies.offer(f"Run {ROTATE.name} with that CA online", "bring_ca_online")
+    renew = remedies.offer(f"Run {APPLY.name} with that CA online", "bring_ca_online")
     return renew + ", or update its file in keyops_crls"
 
 
@@ -166,7 +166,7 @@ def select(
             selection.crls += [crl for crl in present if trusted_cas.has_issued(ca, crl) and crl not in selection.crls]
     if not (available or selection.problems):
         renew = offer(
-            f"Renew or replace the root with {choose('rotate', 'the play that declares it')}", "run", playbook="rotate"
+            f"Renew or replace the root with {choose('apply', 'the play that declares it')}", "run", playbook="apply"
         )
         remedy = renew + ", or add a valid one to keyops_trusted_roots"
         selection.problems.append(StateError("no CA under the trusted roots is usable", remedy))
@@ -186,7 +186,7 @@ def select_for_ca(
     remedy = Remedy("Add its file to keyops_crls, or name another CA in crl_ca")
     if trusted_cas.read_key_id(ca) in request["banned"]:
         cause += ". Its key is banned"
-        remedy = offer(f"Run {ROTATE.name} to replace it", "run", playbook="rotate")
+        remedy = offer(f"Run {APPLY.name} to replace it", "run", playbook="apply")
     return Selection(problems=[StateError(cause, remedy)])
 
 
@@ -215,11 +215,11 @@ def _replace(selected: Sequence[_Verified], present: Sequence[x509.CertificateRe
 def _explain_missing_crl(ca: x509.Certificate, own_chains: Mapping[str, Sequence[x509.Certificate]]) -> StateError:
     """Name the member's keys below the CA: they are not due if it has only a new name, or is under a new root."""
     rotations = [
-        offer(f"run {ROTATE.name} with -e keyops_rotate_key_ids={key_id}", "replace_key", key_id=key_id)
+        offer(f"run {APPLY.name} with -e keyops_rotate_key_ids={key_id}", "replace_key", key_id=key_id)
         for key_id, chain in own_chains.items()
         if key_id and ca in chain
     ]
-    renew = offer(f"run {ROTATE.name} to renew the certificates from it", "run", playbook="rotate")
+    renew = offer(f"run {APPLY.name} to renew the certificates from it", "run", playbook="apply")
     first, *others = rotations or [renew]
     remedy = "Add its file to keyops_crls, or declare that CA. If it was replaced or renamed, " + first
     for rotation in others:

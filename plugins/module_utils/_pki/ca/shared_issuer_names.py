@@ -42,7 +42,7 @@ def check_shared_names(
             )
             remedy = Remedy(
                 f"If such a program reads the file, add {PLACEHOLDER} to that CA's names, and run "
-                f"{choose('provision and then rotate', 'the play that declares it')}; for a root, declare a new one "
+                f"{choose('apply', 'the play that declares it')}; for a root, declare a new one "
                 "instead (see docs/reference/ca.md, Former keys of a CA)"
             )
             found.append(Message("shared-issuer-name", cause, remedy, place=path))

@@ -72,7 +72,7 @@ from ..._base.errors import (
     UsageConflictRefused,
 )
 from ..._base.formats.names import join_first
-from ..._base.playbook_names import ROTATE
+from ..._base.playbook_names import APPLY
 from ..._base.remedies import offer
 from ..keys.usage_attribute import CONFLICT, classify_bits
 from . import usages
@@ -296,7 +296,7 @@ def _determine_usage(evidence: Evidence) -> str:
 def _refuse_signing_usage(name: str, source: str, usage: str) -> None:
     """Refuse to archive the key ``name`` if ``usage`` is for signing. ``source`` says where that is stated."""
     if usage in usages.SIGNING:
-        remedy = offer("If it is lost, generate a new key and have it certified", "run", playbook="provision")
+        remedy = offer("If it is lost, generate a new key and have it certified", "run", playbook="apply")
         raise SigningUsageRefused(
             f"{name}: {source} is {usage}, and a key that signs or authenticates is never archived", remedy + "."
         )
@@ -307,7 +307,7 @@ def _check_algorithm_supports_usage(evidence: Evidence, source: str, usage: str)
     try:
         algorithms.check_usage(usage, evidence.facts.algorithm)
     except AlgorithmError as error:
-        remedy = offer(f"If you have changed the key's algorithm, run {ROTATE.playbook}", "run", playbook="rotate")
+        remedy = offer(f"If you have changed the key's algorithm, run {APPLY.playbook}", "run", playbook="apply")
         raise UsageAlgorithmRefused(
             f"{_describe_key(evidence)}: {source} is {usage}, which a key of the type {evidence.facts.algorithm} "
             "cannot have. RSA and ML-KEM keys can have key_transport; "

@@ -18,7 +18,7 @@ from ..._base.errors import KeyExists, NotArchivedRefused, OptionError
 from ..._base.formats import age_locations
 from ..._base.fs import safe_directories, safe_files
 from ..._base.locations.batches import StoreContext
-from ..._base.playbook_names import ROTATE
+from ..._base.playbook_names import APPLY
 from ..._base.remedies import offer
 from ..._lifecycle.generation.store import AppliedDecision, ExistingKey, KeySpec, PlannedAction
 from ..._lifecycle.key_access import age_files, key_removal
@@ -80,7 +80,7 @@ class AgeStorage(FileStorage):
                 raise OptionError(f"{spec.key}: no identity that can be archived would remain", remedy)
         elif first and first in listed:
             remedy = offer(
-                f"replace it with {ROTATE.playbook} first", "replace_key", key_id=file.keys[first].facts.key_id
+                f"replace it with {APPLY.playbook} first", "replace_key", key_id=file.keys[first].facts.key_id
             )
             raise OptionError(f"{first}: it is the identity in use", remedy)
         file.report_unusable_lines()

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from ..._base.errors import OptionError
 from ..._base.formats import age_locations
 from ..._base.locations.location import TOKEN
-from ..._base.playbook_names import ROTATE
+from ..._base.playbook_names import APPLY
 from ..._base.remedies import offer
 
 #: By option, why it cannot apply.
@@ -40,5 +40,5 @@ def check(item: Mapping[str, object]) -> None:
         if item.get(option) not in (None, value):
             raise OptionError(f"{option}: format: age allows only one value", offer(f"set it to {value}", "correct"))
     if item.get("regenerate") == "always":
-        remedy = offer(f"leave it out, and add a new identity with {ROTATE.playbook}", "correct")
+        remedy = offer(f"leave it out, and add a new identity with {APPLY.playbook}", "correct")
         raise OptionError("regenerate: an age identity file is never overwritten", remedy)

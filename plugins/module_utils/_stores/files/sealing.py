@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from ..._base.errors import KeyNotFound, KeyopsError, OptionError, StateError
 from ..._base.locations.location import KeyLocation, build_predecessor_name, build_rotation_base
 from ..._base.model import KeyFacts
-from ..._base.playbook_names import PROVISION
+from ..._base.playbook_names import APPLY
 from ..._base.remedies import offer
 from ..._lifecycle.archiving.store import SealingJob, SealingStore
 from ..._lifecycle.key_access import unreadable_old_keys
@@ -42,7 +42,7 @@ class KeyFiles(SealingStore):
             return facts
         if reference.is_pkcs12(item["key"]):
             raise KeyNotFound(f"{item['key']}: there is no such file; remove it from keys if it is already archived")
-        remedy = offer(f"generate it with private_key or {PROVISION.playbook}", "run", playbook="provision")
+        remedy = offer(f"generate it with private_key or {APPLY.playbook}", "run", playbook="apply")
         if "*" in item["key"]:
             pattern = offer("If that is meant as a pattern, give its directory as key and the rest as match", "correct")
             raise KeyNotFound(f"{item['key']}: there is no key", pattern + ". Otherwise " + remedy)

@@ -13,7 +13,7 @@ from ..._base.algorithms import NONSIGNING
 from ..._base.errors import KeyExists, NotArchivedRefused, NotWrappable, OptionError, TokenError
 from ..._base.locations.location import KeyLocation
 from ..._base.messages import Message
-from ..._base.playbook_names import ROTATE
+from ..._base.playbook_names import APPLY
 from ..._base.remedies import offer
 from ..._lifecycle.generation.store import ExistingKey, KeySpec, PlannedAction
 from ..._lifecycle.key_access.open_tokens import OpenToken, key_in_errors
@@ -110,7 +110,7 @@ def report_missing_pss(token: OpenToken, spec: KeySpec, key: ExistingKey) -> Non
     if spec.usage not in ("authentication", "signature") or not lacks_pss(token, get_pair(key).private):
         return
     cause = f"{spec.key}: the token cannot make RSA-PSS signatures with this new key, so TLS 1.3 will fail with it"
-    remedy = offer(f"For TLS, set algorithm: ec-p256 and run {ROTATE.playbook}", "correct")
+    remedy = offer(f"For TLS, set algorithm: ec-p256 and run {APPLY.playbook}", "correct")
     place = KeyLocation.parse(spec.key).without_rotation_suffix  # so one acceptance also covers the successors
     if spec.usage == "authentication":
         messages.report(Message("tls-key-without-pss", cause, remedy, place, key.facts.key_id))
@@ -143,7 +143,7 @@ def check_label_and_id(token: OpenToken, spec: KeySpec) -> None:
     if token.capabilities.relabelling == "by_id" and token.list_private_keys(uri.label):
         raise KeyExists(
             "regenerate: two keys cannot share a label on this token, so it cannot replace one in a single step; use "
-            f"{ROTATE.playbook}, or give another object="
+            f"{APPLY.playbook}, or give another object="
         )
     if uri.object_id is None:
         return

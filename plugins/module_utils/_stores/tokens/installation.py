@@ -43,6 +43,7 @@ from ..._base.locations.batches import StoreContext
 from ..._base.locations.uri import TokenUri
 from ..._base.messages import Message
 from ..._base.model import PrivateKey
+from ..._base.playbook_names import APPLY
 from ..._base.remedies import Remedy, offer
 from ..._custody.release.approved_keys import RecoveredKey, WrappedRecoveredKey
 from ..._custody.release.pending_requests import PendingRecovery
@@ -204,7 +205,7 @@ class TokenTargets(InstallingStore):
             presealed_keys.write(self._state_dir, presealed)
             cause = f"{location}: the key is sealed to the current groups"
             messages.report(
-                Message("sealed-key-not-stored", cause, Remedy("to store that, run archive"), location, key_id)
+                Message("sealed-key-not-stored", cause, Remedy(f"to store that, run {APPLY.name}"), location, key_id)
             )
 
         new_key = self._imports[key_id]

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from ..._base.errors import KeyExists
 from ..._base.locations.location import TOKEN, build_predecessor_name, build_successor_name, normalize
-from ..._base.playbook_names import ROTATE
+from ..._base.playbook_names import APPLY
 from ..._base.remedies import Remedy, offer
 from ..._lifecycle.certification import certificate_files
 from ..._lifecycle.key_access.open_tokens import OpenToken
@@ -29,10 +29,10 @@ def refuse_vacated_label(token: OpenToken, location: str, state_dir: str) -> Non
         return
 
     if rotation_files.read_pending_switch(state_dir, normalize(location)):
-        remedy = offer(f"Finish it with {ROTATE.playbook}", "run", playbook="rotate")
+        remedy = offer(f"Finish it with {APPLY.playbook}", "run", playbook="apply")
     else:
         remedy = Remedy(
-            f"Run {ROTATE.playbook} for the host that began it, or rename that key with the token's own tool. To "
+            f"Run {APPLY.playbook} for the host that began it, or rename that key with the token's own tool. To "
             "start anew instead, give that key an item of its own with state: absent"
         )
     raise KeyExists(f"a rotation was interrupted before the key {successor_label!r} got this label", remedy)

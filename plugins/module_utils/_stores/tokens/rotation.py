@@ -31,7 +31,7 @@ from ..._base.locations import uri
 from ..._base.locations import uri as uris
 from ..._base.locations.batches import StoreContext
 from ..._base.locations.location import TOKEN, build_predecessor_name, build_successor_name, normalize
-from ..._base.playbook_names import PROVISION, ROTATE
+from ..._base.playbook_names import APPLY
 from ..._base.remedies import Remedy, offer
 from ..._lifecycle.certification import certificate_files
 from ..._lifecycle.certification.store import WantedCertificate
@@ -162,7 +162,7 @@ class TokenRotation(RotatingStore):
             return OptionError(problem, _offer_removal(successor))
         if private.label in untested_keys.UntestedKeys(self._state_dir, self._get_token(rotation).facts):
             return OptionError(
-                f"an interrupted run has left {private.label!r} untested; {ROTATE.playbook} or private_key tests it"
+                f"an interrupted run has left {private.label!r} untested; {APPLY.playbook} or private_key tests it"
             )
         if rotation.current is None:
             return None
@@ -364,15 +364,15 @@ def _offer_new_label(current: StoredKey) -> Remedy:
         key=current.location,
     )
     return (
-        "To change to a new key, " + declare + f", and run {PROVISION.name}. Then configure its services, or a CA's "
+        "To change to a new key, " + declare + f", and run {APPLY.name}. Then configure its services, or a CA's "
         "issuers, with that key. Once no data or certificate depends on the old key, set state: absent in its item, "
-        f"and run {PROVISION.name}. Until then, {PROVISION.name} fails for the old key if that is banned"
+        f"and run {APPLY.name}. Until then, {APPLY.name} fails for the old key if that is banned"
     )
 
 
 def _offer_removal(successor: StoredKey) -> Remedy:
     """Return the remedy for a successor that cannot leave its label. It is not in use, so another can replace it."""
-    text = f"Give {successor.location} an item of its own with state: absent, and run {PROVISION.name}"
+    text = f"Give {successor.location} an item of its own with state: absent, and run {APPLY.name}"
     remove = offer(text, "remove_file", path=successor.location)
     return (
         remove + "; the removal is refused if this is its only usable copy. Then delete that item: the next rotation "
@@ -437,7 +437,7 @@ def _find_current_key(token: OpenToken, item: KeyItem, pending: PendingSwitch | 
     if len(keys) > 1:
         remedy = Remedy("give the one that is not in use another label")
         if item.get("shared_hsm"):
-            finish = offer(f"run {ROTATE.playbook} for that host", "run", playbook="rotate")
+            finish = offer(f"run {APPLY.playbook} for that host", "run", playbook="apply")
             remedy = (
                 "if a rotation was interrupted on another host, "
                 + finish

@@ -26,7 +26,7 @@ from ..._base.locations import uri as uris
 from ..._base.locations.batches import StoreContext
 from ..._base.locations.location import TOKEN, KeyLocation, build_predecessor_name
 from ..._base.model import KeyFacts
-from ..._base.playbook_names import PROVISION
+from ..._base.playbook_names import APPLY
 from ..._base.remedies import offer
 from ..._custody.sealing import cms_parts
 from ..._custody.sealing.groups import require_wrapping_certificates
@@ -90,7 +90,7 @@ class TokenKeys(SealingStore):
         """Return a token key's ID, algorithm and usage; if missing, None with ``missing_ok``, else KeyNotFound."""
         key = self._keys[item["key"]]
         if key.facts is None and not missing_ok:
-            remedy = offer(f"generate it with private_key or {PROVISION.playbook}", "run", playbook="provision")
+            remedy = offer(f"generate it with private_key or {APPLY.playbook}", "run", playbook="apply")
             raise KeyNotFound(f"{item['key']}: there is no such private key on the token", remedy)
         return key.facts
 

@@ -156,7 +156,7 @@ def describe_next_steps(key: DiskKey, path: str) -> str:
     return escape_controls(
         f"{path} has the key of {key.description}. Type it at the boot prompt, or attach the disk and run: {command}. "
         "If the passphrase is lost, add a new one with cryptsetup luksAddKey, and put it into keyops_disks. "
-        f"Then run the playbook rotate for {key.host}, which replaces this key, and delete the file. "
+        f"Then run the playbook apply for {key.host}, which replaces this key, and delete the file. "
         "After a recovery from a deposit or another copy of the vault, run the playbook merge first."
     )
 

@@ -41,6 +41,7 @@ from ....module_utils._base.algorithms import can_only_sign, is_kem
 from ....module_utils._base.errors import ArchiveRefusal
 from ....module_utils._base.formats.record import Record, RecordedAgent, RecordedGroup
 from ....module_utils._base.messages import Message
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._custody.sealing.sealed_keys import RecoveryAgent, RecoveryGroup
 from ....module_utils._lifecycle.archiving import presealed_keys
@@ -550,7 +551,8 @@ def _explain_sealing_again(decision: ArchiveDecision, latest: Record, spec: Arch
     )
     return recover + (
         ": with through_memory: true in its item, run the playbook request with keyops_host, "
-        f"keyops_reason and {format_options(format_variables(selection))}, and after the approvals recover and archive"
+        f"keyops_reason and {format_options(format_variables(selection))}, and after the approvals run recover, "
+        f"and then {APPLY.name}"
     )
 
 

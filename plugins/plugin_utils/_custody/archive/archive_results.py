@@ -13,7 +13,7 @@ from ....module_utils._base import remedies
 from ....module_utils._base.formats.names import join_first
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.messages import Message
-from ....module_utils._base.playbook_names import PROVISION, ROTATE
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._protocol.common import Diff, TaskResult
 from ....module_utils._protocol.key_archive import MatchRow, Row
@@ -109,7 +109,7 @@ def build_refused_outcome(decisions: list[ArchiveDecision], refused: list[Archiv
     error_class = classes[0] if len(classes) == 1 else "ArchiveRefusal"
     reasons = "; ".join(f"{decision.row['key']}: {_get_refusal_message(decision)}" for decision in refused)
     if any(decision.is_alarm or get_refusal_class(decision) == "DestroyedRefused" for decision in refused):
-        remedy = f"To replace a key of keyops_keys, run {ROTATE.playbook} with its key ID in keyops_rotate_key_ids"
+        remedy = f"To replace a key of keyops_keys, run {APPLY.playbook} with its key ID in keyops_rotate_key_ids"
         reasons = f"{reasons.rstrip('.')}. {remedy}"
 
     rows = []
@@ -126,8 +126,7 @@ def describe_refused_identities(refused: list[ArchiveDecision]) -> Failure:
     remedy = "Move each such line to a file that is not archived"
     if any(decision.is_alarm for decision in refused):
         remedy += (
-            f". So that it does not count as lost, run {PROVISION.name} once with the item "
-            "{key: LOCATION, state: absent}"
+            f". So that it does not count as lost, run {APPLY.name} once with the item {{key: LOCATION, state: absent}}"
         )
     moves = [offer(remedy, "move_identity", key=decision.row["key"]) for decision in refused]
     message = remedies.format_line(f"Not archived, although any other identities were: {reasons}", Remedy(remedy))

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from ....module_utils._base.formats import age_locations
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.locations.location import KeyLocation
-from ....module_utils._base.playbook_names import PROVISION
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import Remedy, offer
 from ..._state.ledger.commands import format_command, format_key_run, format_variables
 from ..._state.ledger.differences import Cause, Difference
@@ -45,14 +45,16 @@ def explain(
         return _explain_replaced_host(difference, revisions, inventory)
     if difference.cause is Cause.DISPLACED:
         detail = f"{key} is lost from this location, and a former key is back, as after the restore of an older backup"
-        advice = offer("Rotate, which checks the former key and prints how to go on", "run", playbook="rotate")
-        return Explanation(detail, advice, format_key_run(inventory, "rotate"))
+        advice = offer(
+            f"Run {APPLY.name}, which checks the former key and prints how to go on", "run", playbook="apply"
+        )
+        return Explanation(detail, advice, format_key_run(inventory))
     if not revisions and not difference.is_noted:
-        provision = offer(f"Restore the key, or have {PROVISION.name} generate a new one", "run", playbook="provision")
-        advice = "If someone else may have the key, report it as stolen. " + provision
+        generate = offer(f"Restore the key, or have {APPLY.name} generate a new one", "run", playbook="apply")
+        advice = "If someone else may have the key, report it as stolen. " + generate
         advice += ", with lost: replace in its item for that run"
         detail = f"{key} was in service and is now missing from the host"
-        return Explanation(detail, advice, format_key_run(inventory, "provision"))
+        return Explanation(detail, advice, format_key_run(inventory))
 
     on_date = f" on {revisions[0].created[:10]}" if revisions else ""
     detail = f"the key was archived{on_date} and is now missing from the host"
@@ -68,7 +70,7 @@ def explain(
     if revisions and has_owner_left:
         advice = "Its owner has left, so " + removal
         advice += (
-            f"; for the host's next user, set lost: replace instead, and run {PROVISION.name}. Only if the host may "
+            f"; for the host's next user, set lost: replace instead, and run {APPLY.name}. Only if the host may "
             "still have this key, request it with"
         )
         return Explanation(detail, advice, command)

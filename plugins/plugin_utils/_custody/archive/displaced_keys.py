@@ -25,7 +25,7 @@ from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
-from ....module_utils._base.playbook_names import PROVISION, ROTATE
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import Remedy, offer
 from ..._ansible.managed_host import ManagedHost
 from ..._state.ledger import differences, holdings, location_notes, records
@@ -66,7 +66,7 @@ class Displacement:
         """Return the error for a former key that the operator is not known to want."""
         key = self.location.text
         keep = offer(
-            f"set 'lost: replace' in its item for one run of {PROVISION.name}",
+            f"set 'lost: replace' in its item for one run of {APPLY.name}",
             "set_option",
             key=key,
             option="lost",
@@ -74,7 +74,7 @@ class Displacement:
             key_id=self.lost_id,
         )
         rotate = offer(
-            f"run {ROTATE.playbook} with {format_rotation_option(self.former_id)}",
+            f"run {APPLY.playbook} with {format_rotation_option(self.former_id)}",
             "replace_key",
             key_id=self.former_id,
         )

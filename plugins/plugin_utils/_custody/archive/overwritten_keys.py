@@ -17,7 +17,7 @@ from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
-from ....module_utils._base.playbook_names import PROVISION
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import Remedy
 from ..._ansible.managed_host import ManagedHost
 from ..._state.ledger import differences, overwrites, records
@@ -68,6 +68,6 @@ def offer_recovery(
     request = lost_keys.offer_request_as_predecessor(host, inventory, location, overwrite.former_id, revisions)
     item = "an item for this file, without match," if is_match else "its item"
     return (
-        f"If its data is not needed, set 'lost: replace' in {item} for one run of {PROVISION.name}. "
+        f"If its data is not needed, set 'lost: replace' in {item} for one run of {APPLY.name}. "
         "To get the former key back next to the new one, "
     ) + request

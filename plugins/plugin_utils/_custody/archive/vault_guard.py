@@ -31,6 +31,7 @@ from ....module_utils._base.formats import age_locations, paths, record
 from ....module_utils._base.formats.canonical import check_digest
 from ....module_utils._base.formats.names import escape_controls, join_first
 from ....module_utils._base.messages import Message
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.statements.codec import Head
 from ....module_utils._protocol.vault_match import MATCH_VAULT, MatchRequest, WrappedStep
@@ -297,7 +298,7 @@ def _describe_remedies(inventory: Sequence[str]) -> Remedy:
     command = format_command(inventory, "merge", "keyops_accept_new_vault=REASON")
     correct = offer("If keyops_vault is wrong, correct it", "correct")
     accept = offer("accept this vault", "run", playbook="merge", keyops_accept_new_vault="REASON")
-    archive = offer("then run the playbook archive", "run", playbook="archive")
+    archive = offer(f"then run {APPLY.playbook}", "run", playbook="apply")
     merge = (
         ". If a backup was restored and a newer copy exists, merge that first (docs/how-to/restore-a-backup.md). If "
         "the vault is right, because the other vault is lost or was created by mistake, or because this is an older "

@@ -13,7 +13,7 @@ from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.messages import Message
 from ....module_utils._base.option_specs import SIGNING_CSR_CONTENT, USAGES
-from ....module_utils._base.playbook_names import PROVISION
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import Remedy, offer
 from ..._ansible import validation
 from ..._items.declarations import Declaration
@@ -146,5 +146,5 @@ def explain_departure(item: OwnedItem, person: str) -> Message:
 def offer_removal(location: str) -> Remedy:
     """Return the remedy for a key whose owner has left."""
     setting = offer("Set state: absent in its item", "set_option", key=location, option="state", value="absent")
-    removal = offer(f"run {PROVISION.name}", "run", playbook="provision")
+    removal = offer(f"run {APPLY.name}", "run", playbook="apply")
     return setting + " and " + removal + "; the archive remains. If the key is not on the host, remove the item"

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from ....module_utils._base.errors import OwnerRefused
-from ....module_utils._base.playbook_names import ROTATE
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import Remedy, offer
 from ..._certificates.certificate_plans import CertificatePlan
 from ..._state.ledger import owner_names, standing
@@ -39,7 +39,7 @@ def refuse(vault: Vault | None, plans: Sequence[CertificatePlan]) -> list[Certif
             remedy = offer("Take the address out of request, or remove the item", "correct")
             checked.append(_fail(plan, f"the CSR names {named[0]!r}, who has left", remedy))
         elif key_id in departed_keys:
-            remedy = offer(f"run {ROTATE.name} with {format_rotation_option(key_id)}", "replace_key", key_id=key_id)
+            remedy = offer(f"run {APPLY.name} with {format_rotation_option(key_id)}", "replace_key", key_id=key_id)
             checked.append(_fail(plan, "the key's owner has left", "To give the next owner a new key, " + remedy))
         else:
             checked.append(plan)

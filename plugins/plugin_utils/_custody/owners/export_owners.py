@@ -12,6 +12,7 @@ from ....module_utils._base.errors import BannedRefused, OptionError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.messages import Message
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import offer
 from ....module_utils._pki.usage import usages
 from ....module_utils._protocol.key_export import ExportItem, FactsRow, Options
@@ -45,7 +46,7 @@ def check_banned_key(export: ExportItem, key: FactsRow, owner: str, revisions: S
     """Raise BannedRefused unless a banned key only decrypts, and its export returns it to its owner on purpose."""
     subject = escape_controls(f"a key for {key['dest']} (key {key['key_id'][:16]}...)")
     problem = f"{subject}: reported as compromised, and permanently banned"
-    rotate = offer("run the playbook keyops.lifecycle.rotate", "run", playbook="rotate")
+    rotate = offer(f"run {APPLY.playbook}", "run", playbook="apply")
     if key["usage"] not in usages.NONSIGNING:
         raise BannedRefused(problem, "Replace it: for keys in keyops_keys, " + rotate)
     if not export["allow_banned"]:

@@ -43,9 +43,7 @@ def check(requested: Mapping[str, frozenset[str]], keys: Sequence[FactsRow], fai
 
 
 def _build_refusal(key: str, addresses: frozenset[str]) -> messages.Message:
-    remedy = (
-        "Have the CA's profile copy the addresses from the CSR, remove the key's certificate, and provision it again"
-    )
+    remedy = "Have the CA's profile copy the addresses from the CSR, remove the key's certificate, and request it again"
     return messages.Message(
         "export-without-address",
         f"{key}: its certificate has none of the requested addresses ({', '.join(sorted(addresses))}), so mail "

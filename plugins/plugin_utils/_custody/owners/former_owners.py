@@ -19,7 +19,7 @@ from ....module_utils._base.errors import KeyExists
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
-from ....module_utils._base.playbook_names import ROTATE
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.disks.locations import is_disk
 from ....module_utils._protocol.key_archive import FactsRow, KeyItem
@@ -45,13 +45,13 @@ class Takeover:
     def describe(self) -> Message:
         """Return the message, for a step that has continued with the key's real owner."""
         cause = f"{self.location} is the key of {self.owner}, so it does not pass to {self.new_owner}"
-        rotation = f"run {ROTATE.name} with {format_rotation_option(self.key_id)}"
+        rotation = f"run {APPLY.name} with {format_rotation_option(self.key_id)}"
         alternative = f"If both are the same person or service, set former_owner to {self.owner} in the item"
         if self.has_left:
             alternative = f"To keep it only for old data, set key_owner to {self.owner}, who has left"
         remedy = (
             escape_controls(f"To generate a key for {self.new_owner}, ")
-            + offer(rotation, "run", playbook="rotate", keyops_rotate_key_ids=self.key_id)
+            + offer(rotation, "run", playbook="apply", keyops_rotate_key_ids=self.key_id)
             + escape_controls(f". {alternative}")
         )
         return Message("key-of-another-owner", escape_controls(cause), remedy, place=self.location)
@@ -221,6 +221,6 @@ def _find_other_owner(row: FactsRow, vault_facts: KeysInVault, host: str, declar
 def _explain(row: FactsRow, owner: str) -> Message:
     remedy = "To remove it from the host, give it an item of its own with state: absent"
     if KeyLocation.parse(row["key"]).without_rotation_suffix == row["key"]:
-        remedy = f"If it is still in use, run {ROTATE.name} with {format_rotation_option(row['key_id'] or 'KEY_ID')}"
+        remedy = f"If it is still in use, run {APPLY.name} with {format_rotation_option(row['key_id'] or 'KEY_ID')}"
     cause = escape_controls(f"{row['key']} is the key of a person who has left, and stays archived for {owner}")
     return Message("key-stays-with-leaver", cause, Remedy(remedy), row["key"], row["key_id"] or "")

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from ....module_utils._base.formats import paths
 from ....module_utils._base.formats.record import RecordedAgent
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import Remedy, offer
 from ..membership.roster import Roster
 from ..retention import unfinished_decisions
@@ -65,9 +66,9 @@ def explain_obstacle(assessed: Recoverability, roster: Roster) -> Cause:
 
 def _advise_archiving(key: ArchivedKey) -> Remedy:
     if key.disk_record:
-        enrol = offer("For disk keys in use, the playbook archive enrols new ones", "run", playbook="archive")
+        enrol = offer(f"For disk keys in use, {APPLY.playbook} enrols new ones", "run", playbook="apply")
         return enrol + ", if keyops_disks has a credential. That does not make the old ones recoverable."
-    archive = offer("For keys that are still on their hosts, run the playbook archive.", "run", playbook="archive")
+    archive = offer(f"For keys that are still on their hosts, run {APPLY.playbook}.", "run", playbook="apply")
     return archive + " " + advise_declaring()
 
 

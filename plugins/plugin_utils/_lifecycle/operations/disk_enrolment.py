@@ -27,7 +27,7 @@ from ....module_utils._base import messages
 from ....module_utils._base.errors import OptionError, PostQuantumLayerRefused
 from ....module_utils._base.formats import times
 from ....module_utils._base.messages import Message
-from ....module_utils._base.playbook_names import PROVISION
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import offer
 from ....module_utils._protocol import disk_keys as protocol
 from ....module_utils._protocol.key_archive import ArchiveSettings, FactsRow
@@ -282,7 +282,7 @@ def _enrol(job: DiskEnrolment, state: HostDisks, disks: Sequence[Disk]) -> None:
 
 def _require_writable_vault(host: ManagedHost) -> None:
     if isinstance(host.vault, EmptyVault):
-        remedy = offer(f"create it with {PROVISION.playbook}", "run", playbook="provision")
+        remedy = offer(f"create it with {APPLY.playbook}", "run", playbook="apply")
         raise OptionError("keyops_disks: the vault does not exist", "Correct keyops_vault, or " + remedy)
     host.required_vault.require_writable()
 

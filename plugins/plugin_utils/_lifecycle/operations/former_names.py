@@ -16,7 +16,7 @@ from ....module_utils._base import messages
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
-from ....module_utils._base.playbook_names import PROVISION
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import offer
 from ..._ansible.managed_host import ManagedHost
 from ..._state.ledger import holders
@@ -59,5 +59,5 @@ def _explain(host: ManagedHost, name: str, locations: list[str]) -> Message:
         f"The inventory lacks {name}, which is recorded as another user of {', '.join(locations)}. {host.name} cannot "
         "replace such a key alone"
     )
-    remedy = f"If that is its former name, run {PROVISION.name}, and then " + retire + escape_controls(f": {command}")
+    remedy = f"If that is its former name, run {APPLY.name}, and then " + retire + escape_controls(f": {command}")
     return Message("possible-former-host-name", escape_controls(cause), remedy, place=locations[0])

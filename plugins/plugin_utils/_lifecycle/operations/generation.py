@@ -44,7 +44,7 @@ from ....module_utils._base.formats import canonical, times
 from ....module_utils._base.formats.canonical import check_digest
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
-from ....module_utils._base.playbook_names import ROTATE
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import Remedy
 from ....module_utils._custody.sealing.groups import parse_groups
 from ....module_utils._lifecycle.key_access import removal_evidence
@@ -375,7 +375,7 @@ def _check_bans_and_replacements(host: ManagedHost, reply: _Reply) -> None:
     found = {key: key_id for key, key_id in key_ids.items() if key not in created}
     for key_id, location in replaced_keys.find_reappeared(host.required_vault, host.name, found).items():
         cause = f"{location}: this key was replaced by a rotation and has reappeared, probably from a backup"
-        remedy = Remedy(f"Replace it again with {ROTATE.playbook} and {format_rotation_option(key_id)}")
+        remedy = Remedy(f"Replace it again with {APPLY.playbook} and {format_rotation_option(key_id)}")
         messages.report(Message("reappeared-replaced-key", cause, remedy, location, key_id))
 
 

@@ -17,7 +17,7 @@ from typing import Any
 
 from ....module_utils._base.errors import KeyLost, OptionError
 from ....module_utils._base.formats.names import escape_controls
-from ....module_utils._base.playbook_names import PROVISION
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import offer
 from ..._ansible import hsm_keys
 from ..._ansible.hsm_keys import SharedKey
@@ -43,7 +43,7 @@ class Conflict:
         found = f"another key, {found_id[:16]}..." if found_id else "no such key, and none was generated"
         attach = offer("Attach that HSM or mount its store on this host, and run this again", "correct")
         start_anew = offer(
-            f"set 'lost: replace' in the item, run {PROVISION.name} on all its hosts, and remove the option again",
+            f"set 'lost: replace' in the item, run {APPLY.name} on all its hosts, and remove the option again",
             "set_option",
             key=self.location,
             option="lost",

@@ -18,7 +18,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from ....module_utils._base import messages
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
-from ....module_utils._base.playbook_names import PROVISION
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import Remedy
 from ....module_utils._protocol.private_key import KeyItem, Row
 from ..._state.ledger import holdings
@@ -75,6 +75,6 @@ def report_new_keys(rows: Iterable[Row], former: Mapping[str, str]) -> None:
             cause = f"{key}: the token no longer has the key {former[key][:16]}..., so a new key is generated"
             remedy = Remedy(
                 "If the former token is gone for good, revoke that key's certificates at their CA. Otherwise attach "
-                f"it again, and run {PROVISION.name}"
+                f"it again, and run {APPLY.name}"
             )
             messages.report(Message("token-key-generated-again", cause, remedy, key.partition("?")[0], former[key]))

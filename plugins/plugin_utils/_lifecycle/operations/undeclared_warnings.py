@@ -19,7 +19,7 @@ from ....module_utils._base.errors import FormatError, KeyopsError
 from ....module_utils._base.formats import times
 from ....module_utils._base.formats.names import escape_controls, join_first
 from ....module_utils._base.messages import Message
-from ....module_utils._base.playbook_names import PROVISION, choose, is_apply
+from ....module_utils._base.playbook_names import APPLY, choose, is_apply
 from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._protocol.presence import CHECK_PRESENCE
 from ..._ansible import late_warnings
@@ -163,7 +163,7 @@ def _report_unchecked(host: str, files: Sequence[str], obstacle: str, remedy: Re
 
 def _advise_on_loss(host: ManagedHost, key: UndeclaredKey) -> Remedy:
     manager = key_managers.read(host.vault, host.name, ()).find(key.location)
-    text = f"To give it up, run {PROVISION.name} once with state: unmanaged in its item"
+    text = f"To give it up, run {APPLY.name} once with state: unmanaged in its item"
     give_up = ". " + offer(text, "stop_managing", key=key.location)
     # The failure of one call of apply keeps a later call from reporting its own lost key.
     # Any archiver can store a location, and Ansible would evaluate a template in the printed command.
@@ -186,5 +186,5 @@ def advise_on_declaring(host: ManagedHost, location: str) -> Remedy:
     if manager.is_play:
         declare = manager.offer_play(host.inventory)
         declare += choose("", " with all its tasks. That play has last declared the key")
-    text = f"To stop managing it, run {PROVISION.name} once with state: unmanaged in its item"
+    text = f"To stop managing it, run {APPLY.name} once with state: unmanaged in its item"
     return declare + ". " + offer(text, "stop_managing", key=location.partition("?")[0])

@@ -229,12 +229,12 @@ def _explain(context: Context, found: _Clone) -> Message:
             "with a new label (object=) and its own paths for certificate and CSR, set state: absent for this one, "
             "and run"
         )
-        command = format_key_run(context.inventory, "provision", limit=[clone.host])
+        command = format_key_run(context.inventory, limit=[clone.host])
         instruction = offer(escape_controls(f"{remedy}: {command}"), "correct")
     else:
         remedy = f"If {clone.host} is a clone, give it its own key{choose('', ' by running')}"
         selection = format_variable("keyops_rotate_key_ids", clone.key_id)
-        command = format_key_run(context.inventory, "rotate", selection, limit=[clone.host])
+        command = format_key_run(context.inventory, selection, limit=[clone.host])
         instruction = offer(escape_controls(f"{remedy}: {command}"), "replace_key", key_id=clone.key_id)
     cause = escape_controls(f"{clone.location} on {clone.host} {problem} ({_PAGE})")
     place = found.place.partition("?")[0]

@@ -18,7 +18,7 @@ from ....module_utils._base.errors import SharingRefused, VaultError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
-from ....module_utils._base.playbook_names import PROVISION
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.usage import usages
 from ..._ansible import run_notes
@@ -132,7 +132,7 @@ def _explain(context: Context, split: Split, declared: Sequence[Declaration]) ->
     )
     remedy = (
         "If only one should have this address, correct the other's request. If you have just changed that, run "
-        f"{PROVISION.name} with {format_limit([target.host])} to record it. To share one key ({_SHARING_PAGE}), move "
+        f"{APPLY.name} with {format_limit([target.host])} to record it. To share one key ({_SHARING_PAGE}), move "
         f"{target.location} and its certificate aside on {target.host}, and "
     ) + _offer_transfer(context, source, target.host, target.location)
     own = source if source.host == context.host else target

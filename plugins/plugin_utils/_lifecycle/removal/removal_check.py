@@ -35,6 +35,7 @@ from ....module_utils._base.errors import (
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._lifecycle.key_access.key_removal import Removal
 from ....module_utils._lifecycle.key_access.removal_evidence import RecoverableArchive
@@ -325,7 +326,7 @@ def _offer_waiver(removal: Removal) -> Remedy:
 
 def _offer_archiving(removal: Removal) -> Remedy:
     """Return the remedy that archives a key before it is removed."""
-    text = "run the playbook archive (or key_archive) with an item for this key, or for its successor, that is present"
+    text = f"run {APPLY.playbook} (or key_archive) with an item for this key, or for its successor, that is present"
     return offer(text, "archive_key", key=removal.key)
 
 

@@ -28,7 +28,7 @@ from ....module_utils._base.errors import KeyopsError, RotationRefused, StateErr
 from ....module_utils._base.formats.names import escape_controls, join_first
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
-from ....module_utils._base.playbook_names import PROVISION, ROTATE
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import Remedy, offer
 from ..._ansible import run_notes
 from ..._ansible.hsm_keys import ReadSharedKeys, SharedKey
@@ -73,13 +73,11 @@ class Obstacle:
             cause = f"{self._name_key()} is not replaced, since other hosts may use it: {self.stale.cause}"
             return RotationRefused(cause, self.stale.remedy)
         share = offer("If these hosts use one HSM, give all their items the same shared_hsm", "investigate")
-        release = offer(
-            f"run {PROVISION.name} on any host that already has state: absent for it", "run", playbook="provision"
-        )
+        release = offer(f"run {APPLY.name} on any host that already has state: absent for it", "run", playbook="apply")
         remedy = "First " + release + ". " + share
         remedy += (
-            f", and replace the key with {ROTATE.playbook}. Otherwise declare a new key with another label on each "
-            f"host, set state: absent for this one wherever it is no longer needed, and run {PROVISION.name}"
+            f", and replace the key with {APPLY.playbook}. Otherwise declare a new key with another label on each "
+            f"host, set state: absent for this one wherever it is no longer needed, and run {APPLY.name}"
         )
         return RotationRefused(
             f"{self._name_key()} is not replaced, because {self._describe_users()}{detail}",
@@ -126,7 +124,7 @@ class Obstacle:
         remedy = offer("retire that name with -e keyops_host_is_gone=true", "retire_if_gone", host=host)
         return (
             f". The inventory lacks {escape_controls(host)}: if that is a former name or a host that no longer "
-            f"exists, run {PROVISION.name} on the remaining hosts, and then "
+            f"exists, run {APPLY.name} on the remaining hosts, and then "
         ) + (remedy + f". {presence.SLICING_ADVICE}")
 
 

@@ -38,7 +38,7 @@ from ....module_utils._base.errors import (
 from ....module_utils._base.formats import clocks
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
-from ....module_utils._base.playbook_names import PROVISION, ROTATE
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import Remedy, offer
 from ..._certificates import absent_cas, due_reasons, placeholders, reorders
 from ..._certificates.due_reasons import Check, Reason
@@ -105,10 +105,10 @@ def plan_issuance(options: KeyOptions, host: HostFacts, vault: VaultFacts, crite
 
 
 def _describe_unrecoverable(key: KeyFacts, reason: Reason) -> Message:
-    text = f"To replace it, run {ROTATE.name} with {format_rotation_option(key.key_id)}"
+    text = f"To replace it, run {APPLY.name} with {format_rotation_option(key.key_id)}"
     remedy = offer(text, "replace_key", key_id=key.key_id)
     if key.archive_defect is ArchiveDefect.WRITTEN_OFF:
-        remedy = offer("Run the playbook archive, which archives it for today's agents", "run", playbook="archive")
+        remedy = offer(f"Run {APPLY.playbook}, which archives it for today's agents", "run", playbook="apply")
     cause = f"{key.options.key} is in use, but cannot be recovered: {reason.text}"
     remedy += ". If it needs no archive, set archive: false in its item"
     return Message("unrecoverable-key-in-use", cause, remedy, place=key.options.key, key_id=key.key_id)
@@ -286,14 +286,14 @@ def _plan_missing_key(options: KeyOptions, host: HostFacts) -> KeyPlan:
 
 def _offer_generation(key: str, action: str) -> Remedy:
     """Return the remedy that generates a key in place of a vanished one. That needs the item's consent."""
-    text = f"{action} with 'lost: replace' in the item of {key}, for one run of {PROVISION.playbook}"
+    text = f"{action} with 'lost: replace' in the item of {key}, for one run of {APPLY.playbook}"
     return offer(text, "set_option", key=key, option="lost", value="replace")
 
 
 def _explain_kept_ca_key(key_id: str) -> str:
     return (
         "A CA's key is replaced only if it is named, because its certificates depend on it. To replace it, run "
-        f"{ROTATE.name} with {format_rotation_option(key_id)}"
+        f"{APPLY.name} with {format_rotation_option(key_id)}"
     )
 
 
@@ -356,7 +356,7 @@ def _plan_key_with_fixed_name(
     """Plan a key that cannot be rotated, because its store cannot give a successor its location."""
     if host.successor:
         cause = f"{options.key}: its successor {host.successor.key_id} can never take its label"
-        remedy = Remedy(f"To remove that key, give it an item of its own with state: absent, and run {PROVISION.name}")
+        remedy = Remedy(f"To remove that key, give it an item of its own with state: absent, and run {APPLY.name}")
         plan = plan.add_messages(Message("successor-without-label", cause, remedy, place=options.key))
 
     if any(not reason.futility for reason in key_reasons):

@@ -11,14 +11,14 @@ from collections.abc import Collection, Iterable
 from ....module_utils._base import messages
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.messages import Message
-from ....module_utils._base.playbook_names import ROTATE
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import Remedy
 from ..._certificates.due_reasons import Check
 from . import unrenewed_keys
 from .actions import NextStep, UpkeepStep
 from .rotation_state import RotationState
 
-_REMEDY = Remedy("run the playbook provision")
+_REMEDY = Remedy("run the playbook apply")
 _REMEDY_WITHOUT_ISSUER = _REMEDY + ", have your CA sign the key's CSR, and install that certificate"
 #: The operations of the upkeep name these themselves.
 _NAMED_BY_UPKEEP = (
@@ -61,7 +61,7 @@ def report_renewals(state: RotationState, certified: Collection[str | None]) -> 
         if state.planned[key].plan.is_overdue:
             unrenewed_keys.report_left_out(state, state.planned[key], "; ".join(reasons))
         else:
-            remedy = Remedy(f"Run {ROTATE.playbook}, and schedule it")
+            remedy = Remedy(f"Run {APPLY.playbook}, and schedule it")
             cause = f"{key} is due for renewal: {'; '.join(reasons)}"
             messages.report(Message("renewal-is-due", cause, remedy, place=key))
 

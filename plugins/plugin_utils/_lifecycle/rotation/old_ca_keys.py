@@ -81,8 +81,8 @@ def explain_fixed_crl_url(location: str, key_id: str) -> Message:
 
 
 def _explain_revoked_switch(location: str, key_id: str) -> RotationRefused:
-    command = format_key_run([], "rotate", format_variable("keyops_rotate_key_ids", key_id))
-    remedy = offer(command, "run", playbook="rotate", keyops_rotate_key_ids=key_id)
+    command = format_key_run([], format_variable("keyops_rotate_key_ids", key_id))
+    remedy = offer(command, "run", playbook="apply", keyops_rotate_key_ids=key_id)
     run = choose("run this with your inventory:", "run")
     return RotationRefused(
         f"{location}: this CA's certificate counts as revoked, but its key is not replaced, because its token cannot "

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats import key_id_placeholder
-from ....module_utils._base.playbook_names import ROTATE
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._pki.keys import pem
 from ..._certificates import issued
 from ..._items.unknown_names import Names
@@ -33,7 +33,7 @@ def read(vault: Vault | None, host: str, location: str, key_id: str | None, in_u
     if certificate is None:
         raise OptionError(
             f"{location}: its names come from facts, and the vault has no certificate of the key to take them from. "
-            f"Run {ROTATE.playbook} with {format_rotation_option(key_id or 'KEY_ID')}, which gathers them"
+            f"Run {APPLY.playbook} with {format_rotation_option(key_id or 'KEY_ID')}, which gathers them"
         )
     subject, alt_names = certificate.names
     if certificate.facts.is_authority:

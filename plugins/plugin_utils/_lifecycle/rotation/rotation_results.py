@@ -240,7 +240,7 @@ def conclude(state: RotationState) -> tuple[RotatedValues, Failure | None]:
     errors = progress.list_errors()
     needs_role = progress.requests.resumes or bool(progress.requests.served)
     if needs_role and state.params["previous"] is None:
-        message = "the rotation needs tasks or services that only the role keyops.lifecycle.rotate can run; run that"
+        message = "the rotation needs tasks or services that only the role keyops.lifecycle.apply can run; run that"
         errors[state.host.name] = OptionError(message).build_row()
     has_cards = bool(state.params["exports"] and result["switched"])
     has_sharers = bool(progress.shared) and state.params["previous"] is not None  # they read the progress

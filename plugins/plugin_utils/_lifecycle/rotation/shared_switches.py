@@ -27,7 +27,7 @@ from ....module_utils._base import messages
 from ....module_utils._base.errors import RotationRefused
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.messages import Message
-from ....module_utils._base.playbook_names import ROTATE
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import offer
 from ....module_utils._protocol import key_rotation
 from ..._ansible import hsm_keys
@@ -260,7 +260,7 @@ def _explain_waiting(key: PlannedKey, absent: Sequence[str], unready: Sequence[s
         causes.append(f"{format_hosts(absent)} (outside this run or batch, or failed)")
     if unready:
         causes.append(f"{format_hosts(unready)} (not ready; see its own messages)")
-    remedy = offer(f"Run {ROTATE.playbook} for all hosts of the key together", "run", playbook="rotate")
+    remedy = offer(f"Run {APPLY.playbook} for all hosts of the key together", "run", playbook="apply")
     remedy += ". Retire a host that no longer exists with the playbook retire_host"
     cause = f"the switch of {escape_controls(key.key)} waits for {' and '.join(causes)}. The old key stays in use"
     return Message("switch-awaits-hosts", cause, remedy, place=key.key)

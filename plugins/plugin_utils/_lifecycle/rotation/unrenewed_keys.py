@@ -15,7 +15,7 @@ from collections.abc import Iterable
 from ....module_utils._base import messages, remedies
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.messages import Message
-from ....module_utils._base.playbook_names import ROTATE
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import Remedy, offer
 from ..._ansible import late_warnings, run_notes
 from ..._certificates.due_reasons import Check
@@ -31,7 +31,7 @@ _OBSTACLES = ("renewal-would-not-help", "key-selected-by-id")
 
 def report_left_out(state: RotationState, key: PlannedKey, finding: str) -> None:
     """Report an overdue key of a run without renewals. A later call that renews takes that over."""
-    remedy = offer(f"Run {ROTATE.playbook}, and schedule it", "run", playbook="rotate")
+    remedy = offer(f"Run {APPLY.playbook}, and schedule it", "run", playbook="apply")
     message = Message("renewal-overdue", f"{key.key} is overdue for renewal: {finding}", remedy, key.key)
     late_warnings.report_unless_noted(_name_attempt(state, key.key), message, state.host.name)
 

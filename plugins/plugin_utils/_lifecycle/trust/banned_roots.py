@@ -16,7 +16,7 @@ from ....module_utils._base import messages
 from ....module_utils._base.errors import FormatError
 from ....module_utils._base.formats import canonical
 from ....module_utils._base.messages import Message
-from ....module_utils._base.playbook_names import ROTATE
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import offer
 from ....module_utils._pki.ca import trusted_cas
 from ....module_utils._protocol.key_services import HeldRoot, TrustRequest, TrustRow
@@ -71,7 +71,7 @@ def _explain(root: HeldRoot, pinned: Collection[str]) -> Message:
     cause = f"{root['file']} has {root['description']}, whose key is banned, so a thief's certificates are accepted"
     if root["key_id"] in pinned:
         remedy = offer("Remove it from keyops_trusted_roots, or list its successor instead", "correct")
-        remedy += f", and run {ROTATE.name}"
+        remedy += f", and run {APPLY.name}"
     else:
-        remedy = offer(f"Run {ROTATE.name} for all hosts, with that CA online", "run", playbook="rotate")
+        remedy = offer(f"Run {APPLY.name} for all hosts, with that CA online", "run", playbook="apply")
     return Message("banned-trusted-root", cause, remedy, root["file"], root["key_id"])

@@ -14,7 +14,7 @@ from ....module_utils._base import messages, remedies
 from ....module_utils._base.errors import FileMissing, KeyopsError, StateError
 from ....module_utils._base.formats import times
 from ....module_utils._base.messages import Message
-from ....module_utils._base.playbook_names import ROTATE, choose
+from ....module_utils._base.playbook_names import APPLY, choose
 from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.ca import crl_sets, trusted_cas
 from ....module_utils._protocol.common import ErrorRow, TaskResult
@@ -174,13 +174,13 @@ def _report_absence(visit: Visit, problem: ErrorRow) -> CaReport:
     remedy = Remedy(absent_cas.OPTION_HINT)
     if is_new:
         create = offer(
-            f"Run {choose('provision', 'the play that declares the CA')} for {ca.item_host}",
+            f"Run {choose('apply', 'the play that declares the CA')} for {ca.item_host}",
             "run",
-            playbook="provision",
+            playbook="apply",
         )
         remedy = create + ", or restore that file"
     elif is_offline:
-        remedy = Remedy(f"keyops_vault has no copy of it. {absent_cas.NEEDED}, and run {ROTATE.name}")
+        remedy = Remedy(f"keyops_vault has no copy of it. {absent_cas.NEEDED}, and run {APPLY.name}")
     problem["message"] = absent_cas.append_sentence(problem["message"], remedy.text)
     problem["remedies"] = remedies.list_steps([remedies.read(problem), remedy])
     return CaReport(problem=problem, is_predicted=is_new and visit.check_mode)

@@ -16,7 +16,7 @@ from collections.abc import Mapping, Sequence
 
 from ....module_utils._base import remedies
 from ....module_utils._base.errors import HostError, StateError, record_missing_library
-from ....module_utils._base.playbook_names import ROTATE, choose
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import offer
 from ....module_utils._pki.ca import trusted_cas
 from ....module_utils._protocol.common import ErrorRow
@@ -217,10 +217,10 @@ def _explain(ca: InventoryCa, cas: Sequence[InventoryCa], reports: Mapping[str, 
         problem = reports.get(source.name, CaReport()).problem
         if problem:
             return {**problem, "message": f"{source.describe()}: {problem['message']}"}
-    start = offer(f"Bring it online and run {ROTATE.name}", "bring_ca_online")
+    start = offer(f"Bring it online and run {APPLY.name}", "bring_ca_online")
     remedy = start + (
         ", or list its certificate in keyops_trusted_roots as a file. If it has a new key, keep it online until that "
-        f"has certified an intermediate, as the warning of {choose('rotate', 'its rotation')} describes"
+        "has certified an intermediate, as the warning of its rotation describes"
     )
     cause = f"{ca.describe()}: it is absent, and no CA below it confirms the vault's copy"
     return StateError(cause, remedy).build_row()

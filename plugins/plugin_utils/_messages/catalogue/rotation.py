@@ -84,7 +84,7 @@ ENTRIES: tuple[Entry, ...] = (
         "renewal-awaits-offline-ca",
         Kind.ADVICE,
         "A certificate is due but not overdue yet, and its CA is offline",
-        "Bring the CA's host and key online, and run `rotate`",
+        "Bring the CA's host and key online, and run `apply`",
     ),
     Entry(
         "unusable-supplied-certificate",
@@ -96,7 +96,7 @@ ENTRIES: tuple[Entry, ...] = (
         "unrecoverable-key-in-use",
         Kind.PROBLEM,
         "A key is in use, but its archive cannot be recovered",
-        "Replace the key, or run `archive` if it was written off. If it needs no archive, set `archive: false`",
+        "Replace the key, or run `apply` if it was written off. If it needs no archive, set `archive: false`",
     ),
     Entry(
         "renewed-instead-of-replaced",
@@ -163,7 +163,7 @@ ENTRIES: tuple[Entry, ...] = (
         "successor-without-label",
         Kind.ADVICE,
         "An unused successor is left on a token that cannot activate it. The key in use is not affected",
-        "Give it an item of its own with `state: absent`, and run `provision`",
+        "Give it an item of its own with `state: absent`, and run `apply`",
     ),
     Entry(
         "stray-successor",

@@ -135,7 +135,7 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "sealed-key-not-stored",
         Kind.ADVICE,
-        "A recovered key is also sealed to the current groups. The next `apply` or `archive` stores that revision",
+        "A recovered key is also sealed to the current groups. The next `apply` stores that revision",
     ),
     Entry(
         "ignored-extractable",

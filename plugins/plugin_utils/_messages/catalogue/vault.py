@@ -256,7 +256,7 @@ ENTRIES: tuple[Entry, ...] = (
         Kind.ADVICE,
         "A deposit has every key that is archived to its group, and names the others. `apply` adds the group on each "
         "host that lists it",
-        "Run archive on their hosts with this group in keyops_recovery_groups",
+        "Run apply on their hosts with this group in keyops_recovery_groups",
         is_about_host=False,
     ),
     Entry(

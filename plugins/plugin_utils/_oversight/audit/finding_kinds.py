@@ -142,8 +142,8 @@ NOT_ARCHIVED = Kind(
     slug="not-archived",
     severity="high",
     title="Encryption key that is not archived",
-    remedy="Archive it with key_archive before it is lost: data encrypted to it cannot be decrypted without it.",
-    step=steps.ARCHIVE_WITH_MODULE,
+    remedy="Run the playbook apply before it is lost: data encrypted to it cannot be decrypted without it.",
+    step=steps.APPLY,
 )
 ARCHIVED_KEY_SIGNS = Kind(
     id="KL011",
@@ -185,7 +185,7 @@ QUORUM_UNREACHABLE = Kind(
     slug="quorum-unreachable",
     severity="high",
     title="Fewer agents with valid certificates than recovery requires",
-    remedy="Renew the agents' certificates or enrol new agents while a quorum can still decrypt, then archive again.",
+    remedy="Renew the agents' certificates or enrol new agents while a quorum can still decrypt, then run apply.",
     step=steps.define("Renew the agents' certificates", "renew_agent"),
 )
 AGENT_CERTIFICATE_EXPIRING = Kind(
@@ -231,7 +231,7 @@ RECEIPT_WITHOUT_RECORD = Kind(
         "Find out whether this is the vault that the key was archived in, and whether it was rolled back. While the "
         "key still exists, archive it again. Once the loss is explained, accept this finding."
     ),
-    step=steps.define("While the key still exists, archive it again", "run", playbook="archive"),
+    step=steps.define("While the key still exists, archive it again", "run", playbook="apply"),
     offers_acceptance=True,
 )
 LOG_WENT_BACK = Kind(
@@ -303,7 +303,7 @@ ARCHIVE_INCOMPLETE = Kind(
     severity="critical",
     title="Record whose sealed key or shares are not in the vault",
     remedy="Restore the vault from a backup, or archive the key again while it exists.",
-    step=steps.define("archive the key again while it exists", "run", playbook="archive"),
+    step=steps.define("archive the key again while it exists", "run", playbook="apply"),
 )
 KEY_FROZEN = Kind(
     id="KL029",
@@ -428,7 +428,7 @@ CERTIFICATE_EXPIRED = Kind(
     severity="high",
     title="Expired certificate of a declared key",
     remedy=(
-        "Renew it: the playbook rotate does if the key has an issuer. If the key is kept only to decrypt old data, "
+        "Renew it: the playbook apply does if the key has an issuer. If the key is kept only to decrypt old data, "
         "accept this finding."
     ),
     offers_acceptance=True,
@@ -438,7 +438,7 @@ CERTIFICATE_EXPIRING = Kind(
     slug="certificate-expiring",
     severity="medium",
     title="Certificate of a declared key that expires soon",
-    remedy="Its renewal is overdue. The playbook rotate renews it if the key has an issuer; run that daily.",
+    remedy="Its renewal is overdue. The playbook apply renews it if the key has an issuer; run that daily.",
 )
 KEY_BANNED = Kind(
     id="KL043",
@@ -460,7 +460,7 @@ KEY_RETURNED = Kind(
     severity="high",
     title="Rotated key that is back in use",
     remedy="Find out what brought it back, such as a restore of files, and rotate it again by its key ID.",
-    step=steps.define("rotate it again by its key ID", "run", playbook="rotate", keyops_rotate_key_ids=steps.KEY_ID),
+    step=steps.define("rotate it again by its key ID", "run", playbook="apply", keyops_rotate_key_ids=steps.KEY_ID),
 )
 DISK_KEY_STALE = Kind(
     id="KL045",
@@ -469,9 +469,9 @@ DISK_KEY_STALE = Kind(
     title="Disk key whose keyslot has changed",
     remedy=(
         "Find out what changed the header. List the volume in keyops_disks with passphrase or key_file, or with "
-        "retired: true if it no longer exists, and run the playbook provision."
+        "retired: true if it no longer exists, and run the playbook apply."
     ),
-    step=steps.PROVISION,
+    step=steps.THEN_APPLY,
 )
 VOLUME_UNPROTECTED = Kind(
     id="KL046",
@@ -479,10 +479,10 @@ VOLUME_UNPROTECTED = Kind(
     severity="medium",
     title="LUKS volume without an archived recovery key",
     remedy=(
-        "List the volume in keyops_disks with passphrase or key_file, and run the playbook provision. If its data "
+        "List the volume in keyops_disks with passphrase or key_file, and run the playbook apply. If its data "
         "needs no recovery, accept this finding."
     ),
-    step=steps.PROVISION,
+    step=steps.THEN_APPLY,
     offers_acceptance=True,
 )
 VOLUME_NOT_CHECKED = Kind(
@@ -501,8 +501,8 @@ KEY_OF_DEPARTED_OWNER = Kind(
     severity="medium",
     title="Key of a person who has left",
     remedy=(
-        "Give it an item with state: absent and run the playbook provision; its archive remains. If its item has a new "
-        "owner, run the playbook rotate with its key ID first. If this copy is needed, accept this finding."
+        "Give it an item with state: absent and run the playbook apply; its archive remains. If its item has a new "
+        "owner, first rotate the key by its key ID. If this copy is needed, accept this finding."
     ),
     offers_acceptance=True,
 )
@@ -511,16 +511,16 @@ CERTIFICATE_REVOKED = Kind(
     slug="certificate-revoked",
     severity="high",
     title="Revoked certificate of a declared key",
-    remedy="Run the playbook rotate, which replaces the key and its certificate or names the obstacle.",
-    step=steps.ROTATE,
+    remedy="Run the playbook apply, which replaces the key and its certificate or names the obstacle.",
+    step=steps.APPLY,
 )
 CHANGE_ROLLED_BACK = Kind(
     id="KL050",
     slug="change-rolled-back",
     severity="medium",
     title="New key or certificate that was rolled back",
-    remedy="Run the playbook rotate, which tries it again, and names the service if that still fails.",
-    step=steps.ROTATE,
+    remedy="Run the playbook apply, which tries it again, and names the service if that still fails.",
+    step=steps.APPLY,
 )
 CA_KEY_EXTRACTABLE = Kind(
     id="KL051",
@@ -550,10 +550,10 @@ CRL_EXPIRED = Kind(
     severity="high",
     title="Expired CRL of a CA whose certificates are in use",
     remedy=(
-        "Run the playbook rotate while the CA's key is available, and publish the new CRL. If no client checks it, "
+        "Run the playbook apply while the CA's key is available, and publish the new CRL. If no client checks it, "
         "accept this finding."
     ),
-    step=steps.ROTATE,
+    step=steps.APPLY,
     offers_acceptance=True,
 )
 CRL_EXPIRING = Kind(
@@ -561,15 +561,15 @@ CRL_EXPIRING = Kind(
     slug="crl-expiring",
     severity="medium",
     title="CRL that expires soon",
-    remedy="Run the playbook rotate while the CA's key is available, and publish the new CRL.",
-    step=steps.ROTATE,
+    remedy="Run the playbook apply while the CA's key is available, and publish the new CRL.",
+    step=steps.APPLY,
 )
 KEY_MISSING = Kind(
     id="KL055",
     slug="key-missing",
     severity="high",
     title="Declared key that was in service and is gone",
-    remedy="Restore the key, or run the playbook provision, which prints how to recover or replace it.",
+    remedy="Restore the key, or run the playbook apply, which prints how to recover or replace it.",
 )
 KEY_OF_REPLACED_HOST = Kind(
     id="KL056",
@@ -619,8 +619,8 @@ UNDECLARED_KEY_LOST = Kind(
     severity="high",
     title="Archived key that is lost, and is not in keyops_keys",
     remedy=(
-        "Add it to keyops_keys, and run the playbook archive, which prints how to recover it. To give it up, "
-        "provision an item for it with state: absent. While that must wait, accept this finding."
+        "Add it to keyops_keys, and run the playbook apply, which prints how to recover it. To give it up, "
+        "run apply with an item for it that has state: absent. While that must wait, accept this finding."
     ),
     offers_acceptance=True,
 )
@@ -629,7 +629,7 @@ UNDECLARED_CERTIFICATE_EXPIRED = Kind(
     slug="undeclared-certificate-expired",
     severity="high",
     title="Expired certificate of a key that is not in keyops_keys",
-    remedy="Add the key to keyops_keys and run the playbook rotate, or accept this finding.",
+    remedy="Add the key to keyops_keys and run the playbook apply, or accept this finding.",
     offers_acceptance=True,
 )
 UNDECLARED_CRL_DUE = Kind(
@@ -637,7 +637,7 @@ UNDECLARED_CRL_DUE = Kind(
     slug="undeclared-crl-due",
     severity="medium",
     title="Outdated CRL for a key that is not in keyops_keys",
-    remedy="Add the key to keyops_keys and run the playbook rotate, or accept this finding.",
+    remedy="Add the key to keyops_keys and run the playbook apply, or accept this finding.",
     offers_acceptance=True,
 )
 KEY_OVERWRITTEN = Kind(
@@ -664,10 +664,10 @@ RECORD_MISSING = Kind(
     severity="critical",
     title="Archived key whose record has been deleted",
     remedy=(
-        "Run the playbook archive, which archives the key again if a host still has it. Otherwise run the playbook "
+        "Run the playbook apply, which archives the key again if a host still has it. Otherwise run the playbook "
         "merge with a backup of the vault. If the key is not needed, accept this finding."
     ),
-    step=steps.define("Run the playbook archive", "run", playbook="archive"),
+    step=steps.APPLY,
     offers_acceptance=True,
 )
 

@@ -37,8 +37,6 @@ def build_single_step(text: str, action: str) -> Remedy:
 
 ACCEPT = define("accept this finding", "accept_finding", id=_ID, fingerprint=_FINGERPRINT)
 ADD_ITEM = define("Add it to keyops_keys", "add_item", host=HOST, key=PLACE)
-ARCHIVE = define("run the playbook archive before it is lost", "run", playbook="archive")
-ARCHIVE_WITH_MODULE = define("Archive it with key_archive", "run", playbook="archive")
-PROVISION = define("run the playbook provision", "run", playbook="provision")
+APPLY = define("Run the playbook apply", "run", playbook="apply")
+THEN_APPLY = define("run the playbook apply", "run", playbook="apply")
 REPLACE_KEY = define("generate a new key", "replace_key", key_id=KEY_ID)
-ROTATE = define("Run the playbook rotate", "run", playbook="rotate")

@@ -20,7 +20,7 @@ from .fleet_facts import AuditTime, Finding, ObservedVault
 #: The most locations that a finding about copies lists.
 _MAX_LISTED_LOCATIONS = 20
 _SEPARATE_CLONE = finding_steps.build_remedy(
-    "If a host is a clone, run the playbook provision, which prints the command that gives it its own key. If the "
+    "If a host is a clone, run the playbook apply, which prints the command that gives it its own key. If the "
     "hosts must share the key, give their certificates a common name, or accept this finding.",
     finding_steps.ACCEPT,
 )

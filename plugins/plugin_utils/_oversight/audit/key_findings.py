@@ -18,6 +18,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
+from ....module_utils._base.formats.key_file_formats import PKCS12
 from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.usage.usages import NONSIGNING
 from ....module_utils._protocol.private_key_info import AGE, AGE_EMBEDDED, EXPORT, IN_CONFIGURATION, TSS2, WIREGUARD
@@ -43,42 +44,47 @@ _ARCHIVE_DESTROYED = finding_steps.build_remedy(
     finding_steps.ACCEPT,
 )
 _ARCHIVE_REFUSED = finding_steps.build_remedy(
-    "The playbook archive refuses it, and says why. If it may have signed, replace it, and keep it until its data is "
+    "The playbook apply refuses it, and says why. If it may have signed, replace it, and keep it until its data is "
     "decrypted. Until then, accept this finding.",
     finding_steps.ACCEPT,
 )
 _ARCHIVE_ROTATED = finding_steps.build_remedy(
-    "Archive it with key_archive, or the playbook archive, before it is lost. Add it to keyops_keys first if the "
+    "Run the playbook apply before it is lost. Add it to keyops_keys first if the "
     "current key of its item was delivered or removed, or is selected by id=.",
     finding_steps.ADD_ITEM,
-    finding_steps.ARCHIVE_WITH_MODULE,
+    finding_steps.APPLY,
 )
+_ARCHIVE_KEYSTORE = finding_steps.build_remedy(
+    "Run the playbook archive before it is lost: apply accepts such a keystore only in an item with match.",
+    finding_steps.define("Run the playbook archive", "run", playbook="archive"),
+)
+_DECLARE_KEYSTORE = finding_steps.build_remedy("Add it to keyops_keys. ", finding_steps.ADD_ITEM) + _ARCHIVE_KEYSTORE
 _DECLARE_AND_ARCHIVE = finding_steps.build_remedy(
-    "Add it to keyops_keys and run the playbook archive before it is lost: data encrypted to it cannot be decrypted "
+    "Add it to keyops_keys and run the playbook apply before it is lost: data encrypted to it cannot be decrypted "
     "without it.",
     finding_steps.ADD_ITEM,
-    finding_steps.ARCHIVE,
+    finding_steps.THEN_APPLY,
 )
 #: By container, the remedy for a key that cannot be archived where it is.
 _ARCHIVE_UNSUPPORTED: dict[str, Remedy | str] = {
-    AGE_EMBEDDED: "Move it to an identity file, declare that with format: age, and run the playbook provision.",
+    AGE_EMBEDDED: "Move it to an identity file, declare that with format: age, and run the playbook apply.",
     TSS2: finding_steps.build_remedy(
         "It is lost with its TPM. Encrypt its data to an archived key too, and accept this finding.",
         finding_steps.ACCEPT,
     ),
 }
 _DECLARE_AGE_FILE = finding_steps.build_remedy(
-    "Add it to keyops_keys with format: age, and run the playbook archive before it is lost.",
+    "Add it to keyops_keys with format: age, and run the playbook apply before it is lost.",
     finding_steps.ADD_ITEM,
-    finding_steps.ARCHIVE,
+    finding_steps.THEN_APPLY,
 )
 _AWAIT_RETENTION = (
     "This key is already replaced, and is kept for old data. Add this finding to keyops_audit_accepted while you need "
-    "the key. rotate removes it only if keyops_rotate_keep or the policy sets a period."
+    "the key. apply removes it only if keyops_rotate_keep or the policy sets a period."
 )
 _DECLARE_REQUESTER_KEY = finding_steps.build_remedy(
     "This key signs the host's recovery requests, so it cannot be an ML-DSA key. Declare it in keyops_keys with usage: "
-    "signature and another algorithm, and run rotate while no request is open. If none is better, accept this finding.",
+    "signature and another algorithm, and run apply while no request is open. If none is better, accept this finding.",
     finding_steps.ACCEPT,
 )
 _RESTRICT_CONFIGURATION = (
@@ -412,7 +418,7 @@ def _evaluate_archive(key: ObservedKey, usage: Usage, context: KeyContext) -> It
 
 
 def _advise_on_archiving(key: ObservedKey, context: KeyContext) -> Remedy | str:
-    """Return the remedy for a key that is not archived, or "" if the playbook archive would archive it."""
+    """Return the remedy for a key that is not archived, or "" if the playbook apply would archive it."""
     assessed = context.vault.survey.keys.get(str(key.key_id)) if context.vault else None
     if assessed and assessed.key.is_destroyed:
         return _ARCHIVE_DESTROYED
@@ -423,6 +429,8 @@ def _advise_on_archiving(key: ObservedKey, context: KeyContext) -> Remedy | str:
     has_signing_certificate = any(declared_usage.list_signing_uses(certificate) for certificate in key.certificates)
     if key.refusal or is_registered or has_signing_certificate:
         return _ARCHIVE_REFUSED
+    if key.container == PKCS12 and not key.kept_as:
+        return _ARCHIVE_KEYSTORE if key.declared else _DECLARE_KEYSTORE
     if not key.declared and not key.kept_as:
         # The finding's remedy for an identity file names the option ``format``.
         return _DECLARE_AGE_FILE if key.container == AGE else _DECLARE_AND_ARCHIVE

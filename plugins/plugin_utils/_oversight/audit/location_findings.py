@@ -33,7 +33,7 @@ _SEARCH_LIMIT = re.compile(r"search\.max_(?:files|seconds|results)")
 _WRONG_VARIABLE = re.compile(r"^keyops_\w+ must be |\bkeyops_audit_search\b")
 _UNREACHED = (
     "Attach its token and correct its item, or run the audit as a user who may enter its directory. If the token is "
-    "broken, replace it and run provision, which reports the key as lost."
+    "broken, replace it and run apply, which reports the key as lost."
 )
 _AGE_UNREADABLE = finding_steps.build_remedy(
     "Repair it if it is damaged. Only X25519 identities can be archived: encrypt its data to one of those too, and "

@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Build a declared key's plan from the audit's facts, so that the audit and the playbook rotate cannot disagree.
+"""Build a declared key's plan from the audit's facts, so that the audit and the playbook apply cannot disagree.
 
 The audit has no rule of its own for when a certificate is due (due_reasons.py). A remedy names rotate only if the
 plan has a step. A whole plan is built only for a key that has a finding, so the other keys cost little.
@@ -38,9 +38,9 @@ from . import finding_steps, kept_files
 from .fleet_facts import ObservedVault
 
 _HOST_OPTIONS = {"ahead": str, "has_issuer": bool, "ca_certificate": str, "ca_key": str, "ca_host": str}
-_ROTATE = "Run the playbook rotate, and schedule it to run daily."
-_ROTATE_WITHOUT_ISSUER = (
-    "Run the playbook rotate, have the successor's CSR certified, and run it again. With an issuer in keyops_keys, "
+_APPLY = "Run the playbook apply, and schedule it to run daily."
+_APPLY_WITHOUT_ISSUER = (
+    "Run the playbook apply, have the successor's CSR certified, and run it again. With an issuer in keyops_keys, "
     "one run suffices."
 )
 _RENEW_MANUALLY = "Replace the certificate yourself, or set certificate, request and issuer in keyops_keys."
@@ -164,7 +164,7 @@ class Planner:
         if plan.problem:
             return _explain_plan(plan, options)
         return (
-            "It is older than its records show, so it is not due by itself. Replace it with the playbook rotate and "
+            "It is older than its records show, so it is not due by itself. Replace it with the playbook apply and "
             f"{format_rotation_option(key.key_id or 'KEY_ID')}"
         )
 
@@ -280,8 +280,8 @@ def _explain_plan(plan: KeyPlan, options: KeyOptions) -> Remedy:
     if plan.step is NextStep.NONE:
         return Remedy()
     if options.certificate and not options.can_certify:
-        return offer(_ROTATE_WITHOUT_ISSUER, "run", playbook="rotate")
-    return offer(_ROTATE, "run", playbook="rotate")
+        return offer(_APPLY_WITHOUT_ISSUER, "run", playbook="apply")
+    return offer(_APPLY, "run", playbook="apply")
 
 
 def _is_rotatable(key: ObservedKey) -> bool:

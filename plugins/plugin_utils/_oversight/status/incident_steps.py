@@ -142,7 +142,7 @@ def advise(steps: Sequence[Obligation], hosts: Collection[str], inventory: Seque
     if first.kind is Kind.REPLACE_AGENT:
         return offer(text, "replace_agent", agent=first.person), format_command(inventory, run.playbook)
     if first.kind is Kind.UPDATE_CRL_FILE:
-        return offer(text, "run", playbook="rotate"), format_command(inventory, run.playbook)
+        return offer(text, "run", playbook="apply"), format_command(inventory, run.playbook)
     if first.is_from_list:
         return offer(text, "run", playbook=run.playbook), format_command(inventory, run.playbook)
 

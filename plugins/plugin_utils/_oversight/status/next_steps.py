@@ -167,7 +167,7 @@ def _recommend_revoking(former: Sequence[vanished_keys.FormerCertificate], inven
 def _recommend_for_keys(survey: Survey, undeclared: Collection[str]) -> Iterator[_Step]:
     """Recommend actions for unrecoverable keys, and for shares that still belong to former agents.
 
-    ``undeclared`` has the IDs of the keys that the playbook archive would skip.
+    ``undeclared`` has the IDs of the keys that the playbook apply would skip.
     """
     reachable_agents: set[str] = set()
     lost_agents: set[str] = set()
@@ -182,8 +182,8 @@ def _recommend_for_keys(survey: Survey, undeclared: Collection[str]) -> Iterator
             mentioned_agents.update(cause.handover_agents)
             yield _Step(cause.remedy, "agents" if cause.handover_agents else None)
             if cause.is_final and assessed.key.key_id not in undeclared:
-                text = "Archive the keys that are still on their hosts again."
-                yield _Step(f"{text} If you have changed their group, run the playbook agents first.", "archive")
+                text = "Run apply, to archive the keys that are still on their hosts again."
+                yield _Step(f"{text} If you have changed their group, run the playbook agents first.", "apply")
             if cause.is_final:
                 yield _Step(
                     "Write off the keys that are lost for good, by key ID (keyops_find shows it), owner or host.",
@@ -203,14 +203,14 @@ def _recommend_for_volumes(counts: Mapping[str, int]) -> Iterator[_Step]:
     credential = "Each needs passphrase or key_file in keyops_disks"
     gone = "List a volume that no longer exists as UUID=... with retired: true"
     if any(counts[state] for state in volume_states.FAILING):
-        text = offer("Enrol new disk keys for the unprotected volumes", "run", playbook="provision")
-        yield _Step(text + f". {credential}. {gone}.", "provision")
+        text = offer("Run apply, to enrol new disk keys for the unprotected volumes", "run", playbook="apply")
+        yield _Step(text + f". {credential}. {gone}.", "apply")
     if counts[volume_states.UNTESTED]:
-        text = offer("Enrol the volumes that have no tested keyslot", "run", playbook="provision")
-        yield _Step(text + f". {credential}. If a volume no longer exists, destroy its keys (decide).", "provision")
+        text = offer("Run apply, to enrol the volumes that have no tested keyslot", "run", playbook="apply")
+        yield _Step(text + f". {credential}. If a volume no longer exists, destroy its keys (decide).", "apply")
     if counts[volume_states.BANNED] or counts[volume_states.RELEASED]:
-        text = offer("Replace the disk keys that are released or compromised", "run", playbook="rotate")
-        yield _Step(text + f". {credential}. {gone}.", "rotate")
+        text = offer("Run apply, to replace the disk keys that are released or compromised", "run", playbook="apply")
+        yield _Step(text + f". {credential}. {gone}.", "apply")
     if counts[volume_states.NOT_CHECKED]:
         yield _Step(f"Attach the volumes that were not checked, and run the audit as root. {gone}.", "audit")
 
@@ -228,7 +228,7 @@ def _recommend_for_alarms(status: Status) -> Iterator[_Step]:
 def _recommend_for_offline_cas(status: Status) -> Iterator[_Step]:
     for ca in status["certificates"]["cas"]:
         if ca["needed_from"] and ca["needed_from"] <= status["time"]:
-            yield _Step(f"Bring the host and key of the offline CA {ca['name']} online, and rotate.", "rotate")
+            yield _Step(f"Bring the host and key of the offline CA {ca['name']} online, and run apply.", "apply")
 
 
 def _recommend_for_held_requests(status: Status) -> Iterator[_Step]:
@@ -248,7 +248,7 @@ def _recommend_for_certificates(summary: CertificateSummary) -> Iterator[_Step]:
     for ca in summary["cas"]:
         if ca["state"] in ("due", "expired"):
             renew = offer(f"Renew the certificate of the CA {ca['name']}", "renew_ca")
-            yield _Step(renew + ", and then rotate.", "rotate")
+            yield _Step(renew + ", and then run apply.", "apply")
         if ca["mount"] and ca["crl_state"] == "expired":
             commands = f"bao write {ca['mount']}/config/crl auto_rebuild=true; bao read {ca['mount']}/crl/rotate"
             yield _Step(f"Have an administrator renew the engine's CRL ({commands}), and check again.", "status")
@@ -265,25 +265,25 @@ def _recommend_for_certificates(summary: CertificateSummary) -> Iterator[_Step]:
     if summary["unverified"]:
         aims.append("notify and verify the services")
     if aims:
-        text = f"Rotate, to {', and to '.join(aims)}. It names any obstacle, and should run daily."
-        yield _Step(offer(text, "run", playbook="rotate"), "rotate")
+        text = f"Run apply, to {', and to '.join(aims)}. It names any obstacle, and should run daily."
+        yield _Step(offer(text, "run", playbook="apply"), "apply")
     for row in summary["unusable"]:
         if row["state"] == "replaced":  # such a key is not due, because the rollback may be deliberate
             text = f"If the former key is back at {row['host']}:{row['key']}, replace it again."
-            yield _Step(text, "rotate", (format_variable("keyops_rotate_key_ids", row["key_id"] or "KEY_ID"),))
+            yield _Step(text, "apply", (format_variable("keyops_rotate_key_ids", row["key_id"] or "KEY_ID"),))
     if summary["former_ca"]:
-        text = "Have clients trust the CA's present root. Then rotate, which prints how to replace each certificate"
-        yield _Step(f"{text} from the former CA.", "rotate")
+        text = "Have clients trust the CA's present root. Then run apply, which prints how to replace each certificate"
+        yield _Step(f"{text} from the former CA.", "apply")
 
     counts = summary["counts"]
     held = {(row["host"], row["subject"]) for row in summary["held_requests"]}
     unrequested = [row for row in summary["uncertified"] if (row["host"], row["key"]) not in held]
     if unrequested or counts["uncertified"] > len(held):
         text = "Have a CA sign the CSR of each key that has no certificate, and install the certificate on the host"
-        yield _Step(f"{text}. " + offer("Then provision", "run", playbook="provision") + ".", "provision")
+        yield _Step(f"{text}. " + offer("Then run apply", "run", playbook="apply") + ".", "apply")
     if counts["unknown"] > counts["uncertified"] + counts["requested"]:
-        provision = offer("Provision the keys whose certificates are unknown", "run", playbook="provision")
-        yield _Step(provision + ". Without an issuer, install the certificate first.", "provision")
+        record = offer("Run apply for the keys whose certificates are unknown", "run", playbook="apply")
+        yield _Step(record + ". Without an issuer, install the certificate first.", "apply")
 
 
 def _recommend_for_refused(keys: Sequence[ManagedKey], inventory: Sequence[str]) -> Iterator[_Step]:
@@ -291,8 +291,8 @@ def _recommend_for_refused(keys: Sequence[ManagedKey], inventory: Sequence[str])
     declared = [key for key in keys if key.manager.is_item]
     if declared:
         text = f"The last run has refused the new certificate of {_name_keys(declared)}. "
-        repeat = offer("Repeat it, and follow the remedy that it prints.", "run", playbook="rotate")
-        yield _Step(text + repeat, "rotate")
+        repeat = offer("Run apply again, and follow the remedy that it prints.", "run", playbook="apply")
+        yield _Step(text + repeat, "apply")
     yield from _recommend_declaring(keys, "has a new certificate that was refused", inventory)
 
 
@@ -322,7 +322,7 @@ def _recommend_for_lost_keys(status: Status) -> Iterator[_Step]:
     """Recommend a new recovery request for the lost keys whose hosts no longer have an open one."""
     requesting_hosts = {row["host"] for row in status["requests"]}
     if any(row["host"] not in requesting_hosts for row in status["certificates"]["requested"]):
-        text = "Request the lost keys again. If they are back on their hosts, provision instead."
+        text = "Request the lost keys again. If they are back on their hosts, run apply instead."
         yield _Step(text, "request", ("keyops_host=HOST", "keyops_reason=REASON"))
 
 

@@ -66,7 +66,7 @@ _EXPIRY_TEXTS = {
 _KEYSLOT_TEXTS = {
     "valid": "unchanged at the last check",
     "not_checked": "not checked: the volume was absent or unreadable",
-    "stale": "STALE: it has changed, so the key may not open the volume; run the playbook provision",
+    "stale": "STALE: it has changed, so the key may not open the volume; run the playbook apply",
     "former": "no longer checked: the key was replaced, or its volume was retired",
     "untested": "none is recorded, so the key may not open the volume",
 }
@@ -259,10 +259,10 @@ def _format_certificate_counts(summary: CertificateSummary) -> list[str]:
 
 def _format_ca(row: CaRow) -> str:
     if row["state"] == certificate_states.UNKNOWN:
-        return f"{row['name']}: expiry not seen; for your own CA, rotate the hosts that it has certified"
+        return f"{row['name']}: expiry not seen; for your own CA, run apply for the hosts that it has certified"
     certificate = _EXPIRY_TEXTS[row["state"]].format(row["expires"])
     crl = _EXPIRY_TEXTS[row["crl_state"]].format(row["crl_expires"])
-    offline = f"; offline, needed for rotate from {row['needed_from']}" if row.get("needed_from") else ""
+    offline = f"; offline, needed for apply from {row['needed_from']}" if row.get("needed_from") else ""
     return f"{row['name']}: certificate {certificate}; CRL {crl}{offline}"
 
 
@@ -279,15 +279,20 @@ def _format_key_counts(counts: KeyCounts) -> str:
 
 
 def _format_next_steps(steps: Sequence[NextStepRow]) -> list[str]:
-    """Return the lines for the first recommended actions, each followed by its command if it has one."""
+    """Return the lines for the first recommended actions, each followed by its command if it has one.
+
+    One run of apply does the work of many steps, which all name it. So its command is printed only once.
+    """
     if not steps:
         return ["nothing to do"]
 
     lines = []
     for step in steps[:_MAX_STEPS]:
         lines.append(step["text"])
-        if step["command"]:
-            lines.append(f"  {step['command']}")
+        command = f"  {step['command']}"
+        is_repeated = command.endswith(" keyops.lifecycle.apply") and command in lines
+        if step["command"] and not is_repeated:
+            lines.append(command)
     return lines + _format_omitted_count(steps, _MAX_STEPS)
 
 

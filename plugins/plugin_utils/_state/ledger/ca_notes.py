@@ -17,7 +17,7 @@ from ....module_utils._base import messages
 from ....module_utils._base.errors import FormatError, VaultError
 from ....module_utils._base.formats import canonical
 from ....module_utils._base.messages import Message
-from ....module_utils._base.playbook_names import ROTATE
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._pki.ca.ca_records import KEY_COMPROMISE
 from ....module_utils._pki.keys import identity
 from ....module_utils._pki.usage import certificate_reading
@@ -71,7 +71,7 @@ def record_reported(vault: Vault | None, certificates: Iterable[bytes], digests:
             _record(vault, public_keys, key_notes.iterate_certificates(vault))
             revoked_cas.add_taints(vault, map(identity.key_id, public_keys))
     except VaultError as error:
-        cause = f"{ROTATE.name}, the status and the audit may not know that a revoked CA's certificates are invalid"
+        cause = f"{APPLY.name}, the status and the audit may not know that a revoked CA's certificates are invalid"
         messages.report(Message("vault-not-updated", f"{cause}: {error.cause}", error.remedy))
 
 

@@ -84,12 +84,12 @@ def format_owner_option(key_owner: str) -> str:
 
 
 def format_rotation_option(key_id: str) -> str:
-    """Return the option with which the playbook rotate replaces one key."""
+    """Return the option with which the playbook apply replaces one key."""
     return format_option("keyops_rotate_key_ids", key_id)
 
 
 def format_renewal_options(key: str) -> str:
-    """Return the options with which the playbook rotate renews one key's certificate. The shell inserts the time."""
+    """Return the options with which the playbook apply renews one key's certificate. The shell inserts the time."""
     return f"-e keyops_renew_before=$(date -u +%FT%TZ) {format_option('keyops_rotate_only', key)}"
 
 
@@ -113,10 +113,10 @@ def format_limit(hosts: Iterable[str], patterns: Iterable[str] = ()) -> str:
     return shlex.join(["--limit", format_pattern(hosts, patterns)])
 
 
-def format_key_run(inventory: Iterable[str], playbook: str, *variables: str, limit: Sequence[str] = ()) -> str:
-    """Return the command for provision or rotate, as ``format_command`` does. Under apply, name the play instead."""
+def format_key_run(inventory: Iterable[str], *variables: str, limit: Sequence[str] = ()) -> str:
+    """Return the command for the playbook apply, as ``format_command`` does. Under apply, name the play instead."""
     if not playbook_names.is_apply():
-        return format_command(inventory, playbook, *variables, limit=limit)
+        return format_command(inventory, "apply", *variables, limit=limit)
     options = [format_options(variable) for variable in variables]
     if limit:
         options.append(format_limit(limit))

@@ -47,7 +47,7 @@ CERTIFICATE = Risk(
     " A recovered certificate gets no root, and only CA certificates that have signed the one before them",
 )
 BAN = Risk(
-    "Whatever its content, the key is banned for ever. `rotate` replaces and destroys it, even if other hosts use"
+    "Whatever its content, the key is banned for ever. `apply` replaces and destroys it, even if other hosts use"
     " it on a token. A CA's certificates count as revoked",
     "A CA's key is destroyed only by a run that names it, such as `compromise`. Archives remain recoverable",
 )
@@ -59,7 +59,7 @@ REVOCATION = Risk(
     "certificates that it has signed",
 )
 REPORTED_REVOCATION = Risk(
-    "`rotate` replaces the key, even a CA's. A CA's certificate blocks the chains that contain it, until the CA "
+    "`apply` replaces the key, even a CA's. A CA's certificate blocks the chains that contain it, until the CA "
     "has another. A file or token CA signs no CRL until its operator "
     "[dismisses the note](reference/ca.md#lost-records)",
     "It adds no entry to a CRL",

@@ -23,7 +23,7 @@ from dataclasses import dataclass
 from ....module_utils._base.errors import BannedRefused, FormatError, HostRefused
 from ....module_utils._base.formats import paths, times
 from ....module_utils._base.formats.names import escape_controls
-from ....module_utils._base.playbook_names import choose
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import Remedy, offer
 from ..vault import paging
 from ..vault.contract import Vault
@@ -85,7 +85,7 @@ def require_not_banned(vault: Vault | None, keys: Mapping[str, str | None]) -> N
         if key_id and key_id in banned:
             descriptions.append(f"{escape_controls(location)} (key {key_id[:16]}...)")
     if descriptions:
-        remedy = offer(f"run {choose('the playbook keyops.lifecycle.rotate', 'this play')}", "run", playbook="rotate")
+        remedy = offer(f"run {APPLY.playbook}", "run", playbook="apply")
         raise BannedRefused(
             f"{', '.join(descriptions)}: reported as compromised, and permanently banned",
             "Replace it: for keys in keyops_keys, " + remedy,

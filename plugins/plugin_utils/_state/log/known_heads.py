@@ -27,6 +27,7 @@ from ....module_utils._base import portability
 from ....module_utils._base.errors import OptionError, StateError, VaultRolledBack, WrongVault
 from ....module_utils._base.formats import canonical, paths
 from ....module_utils._base.messages import Message
+from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.statements.codec import Head
 from ..vault.contract import Vault
@@ -173,7 +174,7 @@ def find_replacement(vault: Vault) -> WrongVault | None:
         "archived keys, bans and holds of that vault may be missing",
         "Restore the former vault from a backup, unless it is lost or was replaced on purpose. In any case, "
         + accept
-        + ", and then the playbook archive (docs/how-to/restore-a-backup.md)",
+        + f", and then {APPLY.playbook} (docs/how-to/restore-a-backup.md)",
     )
 
 

@@ -173,7 +173,7 @@ def _describe_archives(plan: Plan) -> Iterator[Message]:
             "merge-leaves-keys-out",
             f"{len(deposited)} revision(s) are only in the deposit, which has the shares of only one group: "
             f"{_name(deposited)}",
-            "Keep the deposit, and " + offer("run the playbook archive", "run", playbook="archive"),
+            "Keep the deposit, and " + offer("run the playbook apply", "run", playbook="apply"),
         )
     if revived := plan.list_omitted(Reason.REVIVED):
         yield Message(

@@ -49,7 +49,7 @@ def _list_for_hosts(
     cause = escape_controls(f"{len(keys)} key(s) still have a certificate from a stolen CA: {names}")
 
     text = "Once the CA has a certificate for its new key, run apply for their hosts, first for those of other CAs"
-    remedy = offer(text, "run", playbook="rotate") + ". "
+    remedy = offer(text, "run", playbook="apply") + ". "
     owners = [managers[host].find(location) for host, location in keys]
     plays = dict.fromkeys(manager.offer_play(inventory) for manager in owners if manager.is_play)
     for play in list(plays)[:_MAX_NAMED]:

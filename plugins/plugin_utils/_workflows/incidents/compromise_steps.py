@@ -122,7 +122,7 @@ def _list_for_unused(
     needed = [key for key in others if key.key_id in only_copies]
     if needed:
         decrypt = _offer_for_copies("Decrypt its data", "decrypt_data", needed)
-        archive = offer("make it recoverable with the playbook archive", "run", playbook="archive")
+        archive = offer("make it recoverable with the playbook apply", "run", playbook="apply")
         removal = "delete only that key from its file" if any(key.may_share_file for key in needed) else "remove it"
         remedy = (
             f"Keep {_join(needed)} for now: it may have encrypted data, and today's agents cannot recover it, so "
@@ -241,7 +241,7 @@ def _explain_unreadable_key(host: str, key: UnreadableKey | NotSearched) -> Reme
     correct = offer("Correct its passphrase in keyops_keys", "correct")
     restore = offer("restore the file", "restore_file", host=host, path=key.path)
     move = offer("Otherwise move it to another directory", "move_file", host=host, path=key.path)
-    generate = offer("generate a new key with the playbook provision", "run", playbook="provision")
+    generate = offer("generate a new key with the playbook apply", "run", playbook="apply")
     replace_key = move + " and " + generate + ", with 'lost: replace' in its item for that run"
     return correct + ", or " + restore + ". " + replace_key
 
@@ -266,7 +266,7 @@ def _list_for_removal(keys: Sequence[IdentifiedKey]) -> Iterator[Obligation]:
 
     for key in keys:
         if not key.is_in_file:
-            text = f"Remove {_join([key])} with its token's tools, or with provision and an item with state: absent"
+            text = f"Remove {_join([key])} with its token's tools, or with apply and an item with state: absent"
             remedy = offer(text, "remove_file", host=key.host, path=key.path) + ". Then run this again."
             yield from _build_for_copies(Kind.REMOVE_COPY, [key], remedy)
         elif key.may_share_file:

@@ -48,7 +48,7 @@ _PASSED_ON = "Now another owner's; rotate any key that the person could have cop
 _SPARED = "NOT revoked, because a server may depend on it"
 _SPARED_STEP = (
     "Decide on each spared key of a server, which is no longer renewed. To keep it, give its item another key_owner "
-    "and run provision. To revoke its certificate, give it an item with state: absent and repeat this command."
+    "and run apply. To revoke its certificate, give it an item with state: absent and repeat this command."
 )
 _SPARED_BY_LIST_STEP = (
     "To keep it, give its item another key_owner and run apply. To revoke it, give it an item with state: absent, "
@@ -60,7 +60,7 @@ _REVOKE_UNCOVERED = (
     ". If it is a host or now another person's address, give the key's item state: absent, and run compromise with "
     "the certificate as keyops_compromised_certificate"
 )
-_STILL_ON_HOSTS = "May still be on hosts; give each an item with state: absent, and run provision"
+_STILL_ON_HOSTS = "May still be on hosts; give each an item with state: absent, and run apply"
 
 
 @dataclass(frozen=True)
@@ -187,7 +187,7 @@ class Departure:
         if has_left:
             departures.set_unfinished(self.vault, self.owner, False)
             self._record_state(departures.RETURNED, ())
-        advice = "Revoked certificates stay revoked: rotate replaces the keys that are on hosts. Give others new names."
+        advice = "Revoked certificates stay revoked: apply replaces the keys that are on hosts. Give others new names."
         heading = "Would be recorded as returned" if self.check_mode else "Returned"
         return Outcome(has_left, [(heading, [self.owner, advice])])
 
@@ -229,7 +229,7 @@ class Departure:
         if blocking:
             remedy = (
                 "To keep such a key in use, give its item another key_owner and this owner as former_owner, take the "
-                "address out of its request, and run provision. To revoke its certificate too, set state: absent in "
+                "address out of its request, and run apply. To revoke its certificate too, set state: absent in "
                 "the item"
             )
             raise OptionError(
@@ -285,7 +285,7 @@ class Departure:
         """Return what the operator must do about the keys that have passed to another owner."""
         steps = []
         for copy in filter(_is_in_use, passed_copies):
-            command = format_command(self.inventory, "rotate", format_variable("keyops_rotate_key_ids", copy.key_id))
+            command = format_command(self.inventory, "apply", format_variable("keyops_rotate_key_ids", copy.key_id))
             steps.append(f"Replace {copy.host}:{copy.location}, unless its new owner is the same person: {command}")
         return steps
 

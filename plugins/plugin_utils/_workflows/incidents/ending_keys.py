@@ -170,5 +170,5 @@ def _explain_sharing(sharers: frozenset[str], inventory: Collection[str]) -> str
     names = escape_controls(", ".join(sorted(sharers)))
     return (
         f"the key was also on {names}, which the inventory lacks. If that is a former name or a host that no longer "
-        "exists, run provision on the remaining hosts, and then retire that name with -e keyops_host_is_gone=true"
+        "exists, run apply on the remaining hosts, and then retire that name with -e keyops_host_is_gone=true"
     )

@@ -67,7 +67,7 @@ def explain_kept(item: KeyToRemove) -> Remedy:
         remedy = Remedy("give it an item of its own with usage: certificate_signing and destroy_unarchived: true")
     return (
         f"{path}: the key {str(item.key.key_id)[:16]}... may be its CA's only one. If the CA is to go on, move it and "
-        f"its records to another host, and run provision there. To destroy it, and revoke its certificate unless "
+        f"its records to another host, and run apply there. To destroy it, and revoke its certificate unless "
         "another host has provisioned an item for it, "
     ) + (remedy + ", and run retire_host again")
 

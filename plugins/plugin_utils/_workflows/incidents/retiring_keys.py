@@ -264,7 +264,7 @@ def _has_name_of_key_in_use(key: ObservedKey) -> bool:
 
 
 def _explain_interrupted_switch(path: str) -> NotArchivedRefused:
-    finish = offer("Finish that with the playbook rotate", "run", playbook="rotate")
+    finish = offer("Finish that with the playbook apply", "run", playbook="apply")
     cause = f"{path}: its rotation was interrupted while two keys had this name"
     return NotArchivedRefused(cause, finish + ", and run this again")
 

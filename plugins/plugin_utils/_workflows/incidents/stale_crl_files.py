@@ -133,8 +133,8 @@ def _list_unconfirmed(files: Sequence[CrlFile], members: Members) -> Iterator[Ob
     older = [file for file in files if file.is_older and file.host not in unfinished]
     skipped = [file for file in older if file.lacks_known_crl]
     include = offer("Include its host, correct what the warnings above name, and run this again", "repeat")
-    provision = offer("If its item no longer has a crl_file, run apply first", "run", playbook="provision")
-    yield from _build(kind, skipped, "still accepts a revoked certificate", include + ". " + provision)
+    record = offer("If its item no longer has a crl_file, run apply first", "run", playbook="apply")
+    yield from _build(kind, skipped, "still accepts a revoked certificate", include + ". " + record)
 
     foreign = [file for file in older if not file.lacks_known_crl]
     update = offer("Put the CA's new CRL into keyops_crls, and run this again with that host included", "correct")

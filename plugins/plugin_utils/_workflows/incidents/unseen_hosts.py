@@ -53,12 +53,12 @@ def require_none(
 
     listed = escape_controls(join_first(unseen, _MAX_NAMED_HOSTS))
     correct = offer("If keyops_vault is wrong, correct it", "correct")
-    provision = offer("run provision on these hosts", "run", playbook="provision")
+    record = offer("run apply on these hosts", "run", playbook="apply")
     raise OptionError(
         f"host: the vault ({vault.address}) knows no key of {listed}, where keyops_keys has a file of the same name as "
         "one of this host's, or cannot be evaluated. If it has a copy, the retirement would revoke a certificate in "
         "use, so nothing was revoked or removed",
-        correct + ". Otherwise " + provision + ", or take them out of the inventory, and run this again.",
+        correct + ". Otherwise " + record + ", or take them out of the inventory, and run this again.",
     )
 
 

@@ -113,7 +113,7 @@ def _describe_absent_volumes(survey: Survey, key_ids: set[str]) -> list[Remedy]:
         for note in slot_notes.find_current(notes).values():
             if note.key_id in key_ids and not note.is_checked and survey.keys[note.key_id].is_recoverable:
                 attach = offer("Attach it", "attach_disk", host=host, device=note.device, uuid=note.uuid)
-                archive = offer("run the playbook archive", "run", playbook="archive")
+                archive = offer("run the playbook apply", "run", playbook="apply")
                 cause = f"{host}: the volume {note.uuid} needs a new disk key, but was absent or unreadable. "
                 retire = slot_notes.explain_retirement(note.uuid)
                 problems.append(cause + attach + ", and " + archive + ". " + retire + ".")

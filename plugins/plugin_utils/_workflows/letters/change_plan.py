@@ -338,7 +338,7 @@ def _explain_blocked(difference: OutdatedGroup, lost_ids: Set[str]) -> Remedy:
         return f"{fact} while the group lists {', '.join(lost_members)}: lost, or with a failed proof. " + remedy
 
     replace = offer("Replace lost agents in the inventory", "replace_agent")
-    archive = offer("run the playbook archive for keys that are still on their hosts", "run", playbook="archive")
+    archive = offer("run the playbook apply for keys that are still on their hosts", "run", playbook="apply")
     write_off = offer("Write off those that nobody can recover, with keyops_write_off and keyops_reason.", "write_off")
     cause = "too many of their agents are lost or have failed a proof"
     return f"{fact}, because {cause}. " + replace + ", and " + archive + ". " + advise_declaring() + " " + write_off

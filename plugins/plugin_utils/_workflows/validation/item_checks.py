@@ -13,7 +13,6 @@ from typing import Any
 from ....module_utils._base import masking
 from ....module_utils._base.algorithms import DEFAULT_BY_USAGE
 from ....module_utils._base.locations.location import KeyLocation
-from ....module_utils._base.playbook_names import choose
 from ....module_utils._lifecycle.generation import key_plan
 from ....module_utils._protocol.applied_keys import ItemsByModule
 from ..._ansible import validation
@@ -148,7 +147,7 @@ def _read_items(declaration: Declaration, issuer: object, label: str, findings: 
 
 def _check_generation(item: Any, policy: object, label: str, findings: Findings) -> None:
     if item["state"] == "present" and not item["usage"]:
-        text = f"{label}: without usage or purpose, {choose('provision', 'apply')} refuses it; other playbooks do not"
+        text = f"{label}: without usage or purpose, apply refuses it; other playbooks do not"
         findings.add_doubts([text], is_strict=False)
         return
     location = KeyLocation.of_item(item)

@@ -130,7 +130,7 @@ def replace_key(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     members = simulation.world.mesh.members if simulation.world.mesh else []
     member_keys = [simulation.state.find_key(member.items[MEMBER_KEY]["key"]) for member in members]
     if remedy["key_id"] in [key.key_id for key in (*simulation.list_declared_keys(), *member_keys) if key]:
-        run_and_follow(simulation, Run("rotate", {"keyops_rotate_key_ids": [remedy["key_id"]]}))
+        run_and_follow(simulation, Run("apply", {"keyops_rotate_key_ids": [remedy["key_id"]]}, skips_roles=True))
 
 
 @action
@@ -143,9 +143,9 @@ def use_new_label(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     replaced = simulation.notes.setdefault("replaced labels", [])
     replaced.append(name)
     host.declare_new_label(name, len(replaced))
-    simulation.run(Run("provision", limit=host.name))
+    simulation.run(Run("apply", limit=host.name))
     host.items[name]["state"] = "absent"
-    run_and_follow(simulation, Run("provision", limit=host.name))
+    run_and_follow(simulation, Run("apply", limit=host.name))
 
 
 @action
@@ -234,7 +234,7 @@ def move_identity(simulation: Simulation, remedy: dict, failed: Run) -> None:
         host, _name = find_item(simulation, file)
         removal = {"key": remedy["key"], "state": "absent"}
         items = [item for item in host.items.values() if simulation.world.choose_list(item) == INVENTORY_LIST]
-        simulation.run(Run("provision", {"keyops_keys": [*items, removal]}, limit=host.name, skips_roles=True))
+        simulation.run(Run("apply", {"keyops_keys": [*items, removal]}, limit=host.name, skips_roles=True))
 
 
 @action
@@ -253,11 +253,11 @@ def remove_file(simulation: Simulation, remedy: dict, _failed: Run) -> None:
 
 
 def _remove_with_own_item(simulation: Simulation, host: Host, uri: str) -> None:
-    """Have ``provision`` remove a decryption key's successor from a token."""
+    """Have ``apply`` remove a decryption key's successor from a token."""
     label = locations.read_label(uri)
     host.declare_kept_token_key(label)
     host.items[label]["state"] = "absent"
-    simulation.run(Run("provision", limit=host.name))
+    simulation.run(Run("apply", limit=host.name))
     del host.items[label]
 
 
@@ -326,5 +326,5 @@ def deliver_new_keys(simulation: Simulation, _remedy: dict, _failed: Run) -> Non
     host = next((host for host in hosts if "alice" in host.items), hosts[0])
     if "alice" not in host.items or not host.has_key(host.items["alice"]["key"]):
         host.add_export(f"alice-{len(simulation.ledger.keys)}")
-    run_and_follow(simulation, Run("provision", limit=host.name))
+    run_and_follow(simulation, Run("apply", limit=host.name))
     run_and_follow(simulation, Run("deliver", limit=host.name))

@@ -35,11 +35,11 @@ def reach_host(simulation: Simulation, remedy: dict, _failed: Run) -> None:
 
 @action
 def bring_ca_online(simulation: Simulation, _remedy: dict, _failed: Run) -> None:
-    """Start the offline root's host and rotate, unless it is running."""
+    """Start the offline root's host and run ``apply``, unless it is running."""
     host = simulation.world.mesh.root_host
     if not host.is_reachable:
         host.is_reachable = True
-        run_and_follow(simulation, Run("rotate"))
+        run_and_follow(simulation, Run("apply", skips_roles=True))
 
 
 @action
@@ -141,7 +141,7 @@ def release_key(simulation: Simulation, remedy: dict, _failed: Run) -> None:
         has_item = name in host.items or any(locations.belongs_to(path, item) for item in host.items.values())
         if is_on_host and not has_item:
             host.add_item(name)["state"] = "absent"
-    run_and_follow(simulation, Run("provision", limit=host.name))
+    run_and_follow(simulation, Run("apply", limit=host.name))
 
 
 @action
@@ -194,4 +194,4 @@ def _release_undeclared_shared_keys(simulation: Simulation, refused_host: str) -
             continue
         for name in missing:
             host.add_item(name)["state"] = "absent"
-        simulation.run(Run("provision", limit=host.name))
+        simulation.run(Run("apply", limit=host.name))

@@ -131,13 +131,13 @@ def _declare_kept_token_key(simulation: Simulation, host_name: str, uri: str) ->
         return
     host.declare_kept_token_key(label)
     if label.endswith(".next"):  # it will leave this label, so its item is only for one run
-        run_and_follow(simulation, Run("archive", limit=host.name))
+        run_and_follow(simulation, Run("apply", limit=host.name, skips_roles=True))
         del host.items[label]
 
 
 @action
 def archive_key(simulation: Simulation, remedy: dict, failed: Run) -> None:
-    """Run ``archive`` while a key's item is present. A key gets its own item unless another one leads to it."""
+    """Run ``apply`` while a key's item is present. A key gets its own item unless another one leads to it."""
     if not hosts.is_beside_declared_key(simulation, remedy["key"]):
         add_item(simulation, remedy, failed)
     found = hosts.find_item(simulation, remedy["key"], remedy["from"])
@@ -146,7 +146,7 @@ def archive_key(simulation: Simulation, remedy: dict, failed: Run) -> None:
     host, name = found
     item = host.items[name]
     state = item.pop("state", None)
-    run_and_follow(simulation, Run("archive", limit=host.name))
+    run_and_follow(simulation, Run("apply", limit=host.name, skips_roles=True))
     if state:
         item["state"] = state
 

@@ -20,7 +20,7 @@ from simulation.steps import agents, backups, keys, retention
 from simulation.token_reader import TokenObject
 
 #: One run of these does all that they can do. The others are procedures, which are repeated until they succeed.
-_SINGLE_RUNS = ("archive", "merge", "rotate")
+_SINGLE_RUNS = ("apply", "archive", "merge")
 _VALUES = {"REASON": "the remedy says so", "true": True, "false": False}
 
 
@@ -41,14 +41,14 @@ _UNKNOWN_SERIAL = "no valid certificate of these keys has the serial number "
 @action
 def run(simulation: Simulation, remedy: dict, failed: Run) -> None:
     """Run another playbook. If a procedure fails, it is repeated later like any unfinished one."""
-    other = Run(remedy["playbook"], read_variables(remedy), skips_roles=remedy["playbook"] == "provision")
+    other = Run(remedy["playbook"], read_variables(remedy), skips_roles=remedy["playbook"] == "apply")
     if other.variables.get("keyops_vault_copy") == "FILE":
         backups.merge_newer_vault(simulation)
     elif other.playbook == "decide":
         retention.carry_out(simulation, people.find_decision(simulation, remedy["keyops_decision_id"]), Manner())
         follow(simulation, other, simulation.last.outcome)
     elif other.playbook == "retire_host" and incidents.is_being_retired(simulation, remedy["keyops_host"]):
-        if failed.playbook == "archive":  # nothing else is needed on a host before its retirement can end
+        if failed.playbook == "archive" or failed.skips_roles:  # nothing else is needed before a retirement can end
             simulation.run(other)
     elif other.playbook in _SINGLE_RUNS:
         run_and_follow(simulation, other)
@@ -109,7 +109,7 @@ def archive_again(simulation: Simulation, remedy: dict, failed: Run) -> None:
             }
             _request_and_recover(simulation, {**variables, "keyops_recover_keys": variables["keyops_request_keys"]})
         people.declare_copy(simulation, key)
-    run(simulation, {"playbook": "archive"}, failed)
+    run(simulation, {"playbook": "apply"}, failed)
 
 
 @action
@@ -123,7 +123,7 @@ def recover_extractable(simulation: Simulation, remedy: dict, _failed: Run) -> N
     sharers = simulation.world.list_sharers(host, name)
     for sharer in sharers:
         sharer.items[name].update(state="absent", extractable=True)
-    removal = Run("provision", limit=host.name if len(sharers) == 1 else None)
+    removal = Run("apply", limit=host.name if len(sharers) == 1 else None)
     run_and_follow(simulation, removal, heeded=("certify", "retire_if_gone"))  # a former name keeps the key there
     for sharer in sharers:
         sharer.items.get(name, {}).pop("state", None)
@@ -153,8 +153,10 @@ def _request_and_recover(simulation: Simulation, variables: dict) -> None:
 
 @action
 def repeat(simulation: Simulation, remedy: dict, failed: Run) -> None:
-    """Add the remedy's variables to an unfinished procedure. Everything that has failed is repeated anyway."""
+    """Add the remedy's variables to apply or to an unfinished procedure. What has failed is repeated anyway."""
     variables = read_variables(remedy)
+    if failed.playbook == "apply" and variables:
+        run_and_follow(simulation, replace(failed, variables={**failed.variables, **variables}))
     if "keyops_compromised_certificate" in variables:
         variables = incidents.find_stolen_certificate(simulation, failed)
     for subject, begun in simulation.unfinished.items():

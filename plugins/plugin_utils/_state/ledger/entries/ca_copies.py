@@ -19,7 +19,7 @@ from .....module_utils._base.errors import FormatError, VaultError, record_missi
 from .....module_utils._base.formats import canonical, paths, times, x509_loading
 from .....module_utils._base.locations.location import KeyLocation
 from .....module_utils._base.messages import Message
-from .....module_utils._base.playbook_names import ROTATE
+from .....module_utils._base.playbook_names import APPLY
 from .....module_utils._pki.keys import certificate_signature
 from .....module_utils._protocol.revoked_certificates import FormerCrl
 from ...vault import journal
@@ -107,7 +107,7 @@ def record(vault: Vault | None, copy: CaCopy) -> None:
     try:
         journal.update(vault, paths.observed_ca, _JOURNAL, revise)
     except VaultError as error:
-        cause = f"the vault's copy of the CA {copy.path} is out of date until {ROTATE.playbook} reaches it"
+        cause = f"the vault's copy of the CA {copy.path} is out of date until {APPLY.playbook} reaches it"
         messages.report(Message("vault-not-updated", f"{cause}: {error.cause}", error.remedy, place=copy.path))
 
 

@@ -16,7 +16,7 @@ from .....module_utils._base import messages
 from .....module_utils._base.errors import FormatError, VaultError
 from .....module_utils._base.formats import canonical, paths, times
 from .....module_utils._base.messages import Message
-from .....module_utils._base.playbook_names import ROTATE
+from .....module_utils._base.playbook_names import APPLY
 from .....module_utils._protocol.revoked_certificates import CaDates
 from ...vault import journal
 from ...vault.contract import Vault
@@ -57,7 +57,7 @@ def record(vault: Vault | None, reported: object) -> None:
     try:
         journal.update(vault, paths.observed_ca, _hash(dates["id"]), revise)
     except VaultError as error:
-        cause = f"the status may be out of date for a CA until {ROTATE.playbook} records its dates: {error.cause}"
+        cause = f"the status may be out of date for a CA until {APPLY.playbook} records its dates: {error.cause}"
         messages.report(Message("vault-not-updated", cause, error.remedy))
 
 

@@ -23,7 +23,7 @@ from .....module_utils._base.formats.canonical import check_digest
 from .....module_utils._base.locations import spellings
 from .....module_utils._base.locations.location import KeyLocation
 from .....module_utils._base.messages import Message
-from .....module_utils._base.playbook_names import ROTATE
+from .....module_utils._base.playbook_names import APPLY
 from .....module_utils._protocol.key_services import CrlDates
 from ...log import event_log
 from ...vault import journal
@@ -239,7 +239,7 @@ def _date_missing_keys(vault: Vault, keys: ObservedKeys) -> None:
 
 
 def _report_failure(host: str, error: VaultError) -> None:
-    cause = f"the status may be out of date for {host} until {ROTATE.playbook} records its certificates: {error.cause}"
+    cause = f"the status may be out of date for {host} until {APPLY.playbook} records its certificates: {error.cause}"
     messages.report(Message("vault-not-updated", cause, error.remedy))
 
 

@@ -44,7 +44,7 @@ def test_a_remedy_of_another_error_is_not_returned():
 
 def test_under_apply_the_play_is_repeated_in_place_of_a_playbook():
     with playbook_names.use(True):
-        assert offer("run it", "run", playbook="rotate").steps == ({"text": "run it", "action": "repeat"},)
+        assert offer("run it", "run", playbook="apply").steps == ({"text": "run it", "action": "repeat"},)
 
 
 def test_the_remedy_and_the_acceptance_begin_lines():

@@ -80,5 +80,5 @@ def test_a_host_sends_only_plain_facts() -> None:
 
 
 def test_a_stolen_key_without_a_recorded_certificate_is_left_to_rotate() -> None:
-    with pytest.raises(OptionError, match="rotate with -e keyops_rotate_key_ids=ab"):
+    with pytest.raises(OptionError, match="apply with -e keyops_rotate_key_ids=ab"):
         recorded_names.read(None, "web", "/k/www.key", "ab", None)

@@ -134,7 +134,7 @@ def test_a_predecessor_on_a_token_is_kept_until_it_is_sealed_again(site):
     site.use_token()
     key_id = _add_predecessor(site)
     site.replace_quorum()
-    assert "run the playbook archive" in " ".join(site.end_retention())
+    assert "run the playbook apply" in " ".join(site.end_retention())
     assert site.has(key_id)
     assert site.provision()["changed"]
     assert not site.archive()["changed"]

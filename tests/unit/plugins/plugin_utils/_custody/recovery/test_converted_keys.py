@@ -119,7 +119,7 @@ def test_a_registered_original_prevents_archiving(pair, register):
     pair.scene.generate(pair.signer, "other.key", "signature")  # creates the vault
     register(pair)
     assert pair.scene.archive(pair.host)["error_class"] == "SigningRegisterRefused"
-    assert any("archive refuses it" in str(row) for row in pair.audit() if row["key_id"] == pair.key_id)
+    assert any("apply refuses it" in str(row) for row in pair.audit() if row["key_id"] == pair.key_id)
 
 
 def test_an_import_finds_the_original_in_another_file(pair):

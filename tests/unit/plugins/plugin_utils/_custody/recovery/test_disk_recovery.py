@@ -76,7 +76,7 @@ def test_the_key_is_written_once_and_is_never_lost(rescue):
 
     result = rescue.recover()
     assert rescue.file.read_bytes() == rescue.text and rescue.file.stat().st_mode & 0o777 == 0o600
-    assert "rotate for db1" in result["next_steps"][0] and rescue.text.decode() not in str(result)
+    assert "apply for db1" in result["next_steps"][0] and rescue.text.decode() not in str(result)
     assert not rescue.recover()["changed"] and not rescue.find_release().is_open
 
     rescue.file.unlink()

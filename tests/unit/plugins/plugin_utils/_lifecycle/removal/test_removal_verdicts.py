@@ -133,7 +133,7 @@ def test_without_a_vault_the_remedy_is_to_set_one(missing_vault):
 @pytest.mark.parametrize(
     ("changes", "text"),
     [
-        ({}, "(this host has no receipt for it). Remedy: First run the playbook archive"),
+        ({}, "(this host has no receipt for it). Remedy: First run the playbook apply"),
         ({"sealed_key": UNKNOWN_DIGEST}, "(the vault has no recoverable archive of it)"),
         ({"is_signing_key": True}, "a signing key is never archived"),
         ({"is_signing_key": True, "sealed_key": UNKNOWN_DIGEST}, "(the vault has no recoverable archive of it)"),
@@ -206,7 +206,7 @@ def test_an_unfrozen_revision_counts_while_another_stays_frozen(scene):
 def test_too_few_agents_keep_the_key_and_the_refusal_has_every_remedy(vault, archive):
     message = explain(vault, archive.key, task=archive.report_lost(1, 2))
     assert "today's agents cannot recover it: " in message
-    assert "Replace lost agents in the inventory, if it still lists any, and run the playbook archive" in message
+    assert "Replace lost agents in the inventory, if it still lists any, and run the playbook apply" in message
     assert message.endswith("or set destroy_unarchived: true in its item to lose it permanently")
 
 

@@ -280,7 +280,7 @@ def test_a_deleted_key_fails_the_run_and_one_that_never_existed_warns(site):
     site.provision(deleted)
     os.remove(deleted["key"])
     result = site.rotate(deleted, new)
-    assert list_outcomes(result) == {"deleted": "failed"} and "the playbook provision" in result["msg"]
+    assert list_outcomes(result) == {"deleted": "failed"} and "the playbook apply" in result["msg"]
     assert [new["key"] in warning for warning in site.roles.warnings] == [True]
 
     site.provision({**deleted, "lost": "replace"}, new)
@@ -334,7 +334,7 @@ def test_a_change_that_makes_no_key_due_is_named_until_it_is_provisioned(site, o
 
     assert not site.rotate(item, other)["changed"]
     (warning,) = site.roles.warnings
-    assert item["key"] in warning and finding in warning and "run the playbook provision" in warning
+    assert item["key"] in warning and finding in warning and "run the playbook apply" in warning
 
     assert site.provision(item, other)["changed"]
     site.rotate(item, other)
@@ -363,7 +363,7 @@ def test_a_change_that_the_rotation_applies_is_not_named(site):
     assert list_outcomes(site.replace(item)) == {"www": "rotated"}
     warnings = site.roles.warnings
     site.rotate(item)
-    assert not [warning for warning in warnings + site.roles.warnings if "playbook provision" in warning]
+    assert not [warning for warning in warnings + site.roles.warnings if "playbook apply" in warning]
 
 
 def test_a_name_that_another_tools_certificate_lacks_is_named(site):

@@ -313,7 +313,7 @@ def test_a_key_that_everyone_can_read_needs_a_mode(estate, form, reported):
     os.chmod(item["key"], 0o644)
     estate.host.run("private_key", keys=key_options([item], "private_key"))
     (problem,) = [message for message in reported if message.id == "world-readable-key"]
-    assert "rotate refuses" in problem.cause
+    assert "a rotation refuses" in problem.cause
     assert_refused(estate, item, OptionError, "0644.*mode.*group")
     assert estate.switch({**item, "mode": "0640"}) == []
     assert stat.S_IMODE(os.stat(item["key"]).st_mode) == 0o640

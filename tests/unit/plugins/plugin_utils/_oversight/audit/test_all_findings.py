@@ -188,6 +188,17 @@ def test_encryption_key_that_is_not_archived(audit, policy, declared, severity):
     assert findings == ([("KL010", severity)] if severity else [])
 
 
+@pytest.mark.parametrize(("container", "playbook"), [("pkcs8", "apply"), ("pkcs12", "archive")])
+def test_only_a_keystore_is_left_to_the_playbook_archive(audit, container, playbook):
+    host, key = sound_host(), made.new_key()
+    host.key("/mail", key, usage="key_agreement", container=container)
+    host.certificate("/mail.pem", key, ("keyAgreement",))
+    result = audit({"web1": host}, declared={"web1": [{"key": "/mail", "usage": "key_agreement"}]})
+    (finding,) = [row for row in result["audit"]["findings"] if row["id"] == "KL010"]
+    assert finding["remedy"].startswith(f"Run the playbook {playbook} ")
+    assert [step["playbook"] for step in result["remedies"] if step["action"] == "run"] == [playbook]
+
+
 def test_receipts_records_and_objects(audit, vault):
     host, key, half, gone = sound_host(), made.new_key(), made.new_key(), made.new_key()
     for path, archived in (("/whole", key), ("/half", half)):

@@ -81,13 +81,13 @@ def test_invalid_settings_are_refused(audit, settings):
 @pytest.mark.parametrize(
     ("days", "options", "facts", "remedy"),
     [
-        ((-80, 2), {}, {}, "Run the playbook rotate, and schedule"),
-        ((-80, 200, 2), {}, {}, "Run the playbook rotate, and schedule"),
+        ((-80, 2), {}, {}, "Run the playbook apply, and schedule"),
+        ((-80, 200, 2), {}, {}, "Run the playbook apply, and schedule"),
         ((-80, 2), {"issuer": False}, {}, "have the successor's CSR certified"),
         ((-80, 2), {"issuer": False, "reuse_key": "yes"}, {}, "lacks request or issuer"),
         ((-80, 2), {"state": "absent"}, {}, "Replace the certificate yourself"),
         ((-80, 2), {}, {"mode": "0644"}, "give mode"),
-        ((-80, 2), {"mode": "0600"}, {"mode": "0644"}, "Run the playbook rotate"),
+        ((-80, 2), {"mode": "0600"}, {"mode": "0644"}, "Run the playbook apply"),
         ((-80, 2), {}, {"hard_links": 2}, "hard links"),
         ((0, 200, 2), {}, {}, "Put the CA's current chain into /k.pem"),
     ],
@@ -131,7 +131,7 @@ def test_rotate_is_the_remedy_for_the_certificate_of_a_key_on_a_token(audit, sel
 
     (finding,) = select(audit({"web1": host}, declared={"web1": [{**ITEM, "key": uri}]}, renewal=WITH_ISSUER))
 
-    assert "the playbook rotate" in finding["remedy"]
+    assert "the playbook apply" in finding["remedy"]
 
 
 def test_rotate_is_no_remedy_if_the_ca_expires_too(audit, tmp_path):
@@ -146,7 +146,7 @@ def test_rotate_is_no_remedy_if_the_ca_expires_too(audit, tmp_path):
 
     first, second = select(result)
     assert first["remedy"] == second["remedy"]
-    assert "Renew the CA's certificate" in first["remedy"] and "rotate" not in first["remedy"]
+    assert "Renew the CA's certificate" in first["remedy"] and "apply" not in first["remedy"]
 
 
 def test_a_shared_decryption_key_gets_the_refusal_as_its_remedy(audit):
@@ -159,7 +159,7 @@ def test_a_shared_decryption_key_gets_the_refusal_as_its_remedy(audit):
 @pytest.mark.parametrize(
     ("registered", "modified", "certified", "items", "remedy"),
     [
-        (-400, 0, 0, [ITEM], "Run the playbook rotate"),
+        (-400, 0, 0, [ITEM], "Run the playbook apply"),
         (-10, -400, 0, [ITEM], None),
         (-10, 0, -400, [ITEM], "keyops_rotate_key_ids="),
         (-400, 0, 0, [], "Replace it with a new key"),

@@ -115,12 +115,12 @@ def test_a_key_without_a_quorum_stays_until_it_is_archived_to_new_agents(site, p
     remove = PATHS[path](site, key_id)
     site.lose_quorum()
     before = site.read_files()
-    with pytest.raises(NotArchivedRefused, match=r"only usable copy.*Replace lost agents.*run the playbook archive"):
+    with pytest.raises(NotArchivedRefused, match=r"only usable copy.*Replace lost agents.*run the playbook apply"):
         remove()
     assert site.read_files() == before
 
     site.replace_quorum()
-    with pytest.raises(NotArchivedRefused, match="run the playbook archive"):
+    with pytest.raises(NotArchivedRefused, match="run the playbook apply"):
         remove()
     site.archive()
     remove()
@@ -219,7 +219,7 @@ def test_a_decryption_key_needs_a_vault_and_an_archive(site):
     key_id = site.generate(vault=None)
     with pytest.raises(NotArchivedRefused, match=r"Set vault: .* and archive it"):
         site.remove_alone(vault=None)
-    with pytest.raises(NotArchivedRefused, match="First run the playbook archive"):
+    with pytest.raises(NotArchivedRefused, match="First run the playbook apply"):
         site.remove_alone()
     site.archive()
     site.remove_alone()
@@ -256,7 +256,7 @@ def test_the_end_of_retention_warns_and_keeps_a_key_that_needs_a_new_archive(sit
     site.rotate(key_id)
     site.replace_quorum()
     warnings = site.end_retention()
-    assert "run the playbook archive" in " ".join(warnings)
+    assert "run the playbook apply" in " ".join(warnings)
     assert site.has(key_id)
     site.archive()
     site.end_retention()

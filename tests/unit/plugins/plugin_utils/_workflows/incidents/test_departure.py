@@ -196,7 +196,7 @@ def test_mistakes_change_nothing_and_a_service_is_first_given_another_owner(stat
     assert "never left" in station.leave(keyops_returned=True, succeeds=False).message
     assert "smtp.key" in station.leave(succeeds=False).message
     del service["key_owner"]
-    assert "run provision" in station.leave(succeeds=False).message
+    assert "run apply" in station.leave(succeeds=False).message
     assert station.simulation.state.vault.objects == before
 
     station.run("provision")
@@ -537,7 +537,7 @@ def test_keys_that_pass_on_before_the_departure_are_named_until_they_are_rotated
     station.run("provision")
 
     advice = station.leave().screen.partition("Advice, which")[2]
-    named = re.findall(r"keyops.lifecycle.rotate -e keyops_rotate_key_ids=(\w+)", advice)
+    named = re.findall(r"keyops.lifecycle.apply -e keyops_rotate_key_ids=(\w+)", advice)
     assert named == hers
     station.run("rotate", keyops_rotate_key_ids=named)
     assert "Advice, which" not in station.leave().screen

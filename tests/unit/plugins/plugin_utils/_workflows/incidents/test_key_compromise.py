@@ -66,7 +66,7 @@ def test_the_only_usable_copy_is_kept_until_archive_makes_it_recoverable(site):
     assert result["recoverable"] == []
     (step,) = result["left"]
     assert step.startswith("Keep ")
-    assert "make it recoverable with the playbook archive" in step
+    assert "make it recoverable with the playbook apply" in step
     site.archive()
     assert _report(site, key_id)["recoverable"] == [key_id]
     assert site.recover(key_id) == key_id

@@ -35,7 +35,7 @@ def require_none(vault, host, declared):
 
 @pytest.mark.parametrize("declared", [[SAME_NAME], [{"key": "/www.pem", "request": {"subject": "CN=www"}}], None])
 def test_an_unknown_host_that_may_have_a_file_of_the_same_name_is_named(vault, declared):
-    with pytest.raises(OptionError, match=r"knows no key of new, .* run provision on these hosts"):
+    with pytest.raises(OptionError, match=r"knows no key of new, .* run apply on these hosts"):
         require_none(vault, "new", declared)
 
 
