@@ -113,10 +113,9 @@ class Office:
             if done.returncode == 0:
                 return
 
-            lines = done.stdout.partition("TASK [Show the progress]")[2].partition("\nTASK [")[0]
-            pending = re.findall(r"^(\w+) is asked to .*(?:\n  sen[dt]: (.*))?", lines, re.MULTILINE)
+            pending = re.findall(r"^(\w+) is asked to .*(?:\n  sen[dt]: (.*))?", done.stdout, re.MULTILINE)
             assert pending, self.runs[-1]
-            self.codes["the officer"] = "".join(re.findall(CODE, lines)[:1])
+            self.codes["the officer"] = "".join(re.findall(CODE, done.stdout)[:1])
             for name, path in pending:
                 self.answer(name, path)
         raise AssertionError(self.runs[-1])
