@@ -368,7 +368,8 @@ breaking_changes:
     for a banned or revoked certificate without a successor (KL059).
   - >-
     **8b. Incidents: a TLS server must be shown to have dropped a stolen key,** because it may have the key in memory. Neither an unchecked reload nor a
-    replaced file closes the incident. Give the item ``restart`` or ``verify``. If you have restarted the server yourself, set ``verify: false``.
+    replaced file closes the incident. Give the item ``restart`` or ``verify``. If you have restarted the server yourself, or if no server uses the key,
+    set ``verify: false``.
   - >-
     **8c. Incidents: your own play finishes the incident for its keys.** ``compromise`` does not revoke the certificate of a stolen key that your play still
     uses, so the service keeps working. Run the printed command and then ``compromise`` again, or set ``keyops_revoke_first`` to revoke at once. ``apply`` and

@@ -24,6 +24,8 @@ _FROM_RELEASE = ("agent", "demo", "docs", "examples", "molecule", "tests")
 _TOOLS = ("tests/environments", "tests/fleet", "tests/tools")
 #: What the checkout uses from the working tree's .build/.
 _SHARED = ("cache/uv", "fleet/tree", "uv", "venv-agent", "venv-conda")
+#: The helpers that read playbooks or plugins as files, below their constant COLLECTION.
+_SCENE_HELPERS = ("tests/lib/simulation/player/templating.py", "tests/lib/plays/story.py")
 
 
 def write_files(commit: str, tree: Path) -> None:
@@ -42,7 +44,7 @@ def write_files(commit: str, tree: Path) -> None:
     for_helpers = tree / ".build/for-helpers"
     _extract(commit, ("galaxy.yml", "meta", "playbooks", "plugins", "roles"), for_helpers / "lifecycle")
     (for_helpers / "lifecycle/tests").symlink_to(tree / "tests")  # some tests import others
-    _redirect_player(tree, for_helpers / "lifecycle")
+    _redirect_helpers(tree, for_helpers / "lifecycle")
     namespace = tree / ".build/collections/ansible_collections/keyops"
     (namespace / "__init__.py").write_text(f"__path__ = [{str(for_helpers)!r}]\n")
 
@@ -51,12 +53,12 @@ def write_files(commit: str, tree: Path) -> None:
     agent_command.symlink_to(CHECKOUT / "tests/tools/keyops-agent")
 
 
-def _redirect_player(tree: Path, release: Path) -> None:
-    """Let the helpers that prepare a scene in their own process read the release's playbooks, which match its code."""
-    path = tree / "tests/lib/simulation/player/templating.py"
-    if path.exists():
-        line = f"COLLECTION = Path({str(release)!r})"
-        path.write_text(re.sub(r"(?m)^COLLECTION = .*$", lambda _match: line, path.read_text()))
+def _redirect_helpers(tree: Path, release: Path) -> None:
+    """Let the helpers that prepare a scene in their own process read the release's files, which match its code."""
+    for name in _SCENE_HELPERS:
+        path = tree / name
+        text = path.read_text()
+        path.write_text(re.sub(r"(?m)^(_?COLLECTION) = .*$", lambda line: f"{line[1]} = Path({str(release)!r})", text))
 
 
 def apply_patch(tree: Path, patch: Path) -> None:
