@@ -111,9 +111,15 @@
       register: unremoved
       failed_when: unremoved.error_class | default('') != 'NotArchivedRefused'
 
-    - name: Remove the archived one
+    - name: Remove the archived one before the agents have proven their keys
       keyops.lifecycle.private_key:
         keys: "{{ two_keys[:1] | map('combine', {'state': 'absent'}) }}"
+      register: unproven
+      failed_when: "'removal-before-proof' not in unproven.msg | default('')"
+
+    - name: Give it up
+      keyops.lifecycle.private_key:
+        keys: "{{ two_keys[:1] | map('combine', {'state': 'absent', 'destroy_unarchived': true}) }}"
       register: removed
 
     - name: Change the algorithm of a key

@@ -71,7 +71,7 @@ if soak.FACTOR > 1:
     HISTORIES.update(LONG_HISTORIES)
 #: The most lines that a successful run prints before its recap, with the CA on the controller. A task adds three.
 #: The long histories are exempt: their exports and further keys need more tasks and lines.
-MAX_LINES = {"provision": 59, "compromise": 114, "retire_host": 98}
+MAX_LINES = {"provision": 59, "compromise": 114, "retire_host": 103}
 
 
 @pytest.mark.full
@@ -83,7 +83,8 @@ def test_ansible_ends_in_the_same_state(name):
     simulated = history.replay(commands)
     real = history.replay(commands, play, RealClock())
 
-    assert (simulated.detail, real.detail) == ("", "")
+    assert not simulated.detail, simulated.detail
+    assert not real.detail, real.detail
     assert simulated.commands == real.commands == commands
     assert list_runs(simulated) == list_runs(real)
     assert simulated.ending == real.ending
