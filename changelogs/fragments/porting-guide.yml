@@ -19,8 +19,9 @@ breaking_changes:
   - >-
     **1d. Every user: input that would be ignored fails the run,** so a misspelt policy or recovery group no longer leaves a forbidden or unarchived key.
     Examples are an unknown ``keyops_`` variable, a variable next to a wrapper playbook, a hidden list of keys, a selected key that no item has,
-    ``regenerate`` under ``apply``, and a value of ``-e`` that was cut at a space. A host with an unknown variable gets no first key. An unknown name with
-    ``-e`` stops a run by hand before any work, except ``compromise``. Run ``validate``, correct what it lists, and give your own variables another prefix.
+    ``regenerate`` under ``apply``, an optional variable that uses an undefined value (add ``default('')``), and a value of ``-e`` that was cut at a space.
+    A host with an unknown variable gets no first key. An unknown name with ``-e`` stops a run by hand before any work, except ``compromise``.
+    Run ``validate``, correct what it lists, and give your own variables another prefix.
     Set ``keyops_strict`` only for ``validate``. In other runs, it now stops only the hosts that have a mistake, so that the others are renewed; to stop a
     whole pipeline, run ``validate`` first.
   - >-
