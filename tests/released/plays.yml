@@ -36,9 +36,9 @@ differences:
       test_application_keys::test_the_log_and_the_hook_name_what_was_not_archived: enc-*.pem
       test_apply_recovery::test_an_overwritten_key_returns_with_its_certificate: archived-key-overwritten
   - guide: 3g
-    expects: An import passes although it has left out dual-use keys.
+    expects: An import archives keys although a listed file does not open.
     tests:
-      test_import_keys::test_an_old_archive_is_imported_and_an_owner_gets_every_key_back: import-has-dual-use-keys
+      test_import_keys::test_an_old_archive_is_imported_and_an_owner_gets_every_key_back: import-file-does-not-open
   - guide: 3q
     expects: The playbooks for the agents' single steps.
     tests:
@@ -53,11 +53,13 @@ differences:
   - guide: 3v
     expects: The playbooks lift and prove.
     tests:
+      test_audit::test_an_agent_lifts_a_freeze_by_the_playbook: assert (1 == 2
       test_status::test_a_failed_proof_says_so_in_the_headline: prove could not be found
   - guide: 4a
     expects: The collection's playbooks manage the keys of a role that the inventory names.
     tests:
       test_apply_calls::test_a_role_with_the_inventorys_line_is_renewed_by_the_night_and_its_play_agrees: move the role's items into the inventory
+      test_own_role::test_the_playbooks_manage_the_keys_of_a_role_with_a_line: not the name of a role
       test_role_keys::test_a_bad_line_stops_only_its_host_with_one_error: the role shpo is in no collection
       test_role_keys::test_a_ca_that_a_role_declares_on_another_host_vouches_for_its_certificates[issued]: move the role's items into the inventory
       test_role_keys::test_a_ca_that_a_role_declares_on_another_host_vouches_for_its_certificates[planted]: vouches for that certificate
@@ -74,6 +76,10 @@ differences:
       test_ended_plays::test_an_ended_host_is_named_and_the_others_are_done: hosts-ended-by-own-tasks
       test_ended_plays::test_an_import_that_is_skipped_only_for_localhost_gives_its_verdict: hosts-ended-by-own-tasks
       test_role_keys::test_several_roles_share_the_fact_of_recipients_and_are_warned_of_a_common_key: roles-share-key
+  - guide: 4c
+    expects: A task without the option policy ignores its host's policy.
+    tests:
+      test_module_example::test_only_the_users_task_without_an_option_warns: PolicyRefused
   - guide: 8a
     expects: An incident or a retirement passes although the run has not cleared a key on a host or token.
     tests:
