@@ -108,8 +108,8 @@ breaking_changes:
     **2c. Scheduled jobs: the status and the audit fail for everything that needs a person,** so a passing report means a healthy estate. Both fail for a lost
     or overwritten key, an alarm, an unfinished incident, an expired, revoked or banned certificate in use, and an expired CRL in a ``crl_file``. They also
     fail for an agent who is lost or whose certificate expires within 15 days, an escrow deposit that has lacked a key for 120 days, and a group whose quorum
-    has lacked its first proofs for 30 days, or current ones for 183. In these cases, KL033, KL035, KL058, KL059, KL061, KL062 and KL064 are ``high``. Run
-    both once by hand, and follow their remedies or accept the findings. The status now reads ``keyops_audit_accepted`` too.
+    has lacked its first proofs for 30 days, or current ones for 183. In these cases, KL016, KL033, KL035, KL058, KL059, KL061, KL062 and KL064 are ``high``.
+    Run both once by hand, and follow their remedies or accept the findings. The status now reads ``keyops_audit_accepted`` too.
   - >-
     **3a. A vault: on a server, run the playbook vault first.** It updates the duties' policies, and existing logins stay valid. A refused read now fails with
     ``VaultForbidden``, so a report that succeeds has seen everything that it depends on. ``audit`` requires the auditor's login; with another one, it fails

@@ -22,10 +22,18 @@ differences:
       test_apply_calls::test_only_a_key_that_no_call_declares_is_reported: undeclared-key-overdue
       test_apply_recovery::test_one_request_serves_both_calls_on_a_reinstalled_host: lost-key-without-item
       test_apply_short::test_two_calls_replace_the_due_key_and_warn_last_of_a_key_without_an_item: undeclared-key-overdue
+  - guide: 1r
+    expects: prepare passes although sudo logs its input.
+    tests:
+      test_stock_hosts::test_the_line_that_prepare_prints_keeps_passphrases_out_of_the_input_log: sudo-logs-secrets
   - guide: 2a
     expects: A run passes although it has scheduled a job that never starts.
     tests:
       test_schedule_timers::test_a_calendar_date_that_never_comes_is_only_a_warning: timer-never-starts
+  - guide: 2c
+    expects: The audit passes although the agents' certificates expire within 15 days.
+    tests:
+      test_role_key_events::test_the_keys_of_roles_fare_like_those_of_the_inventory: KL016
   - guide: 3b
     expects: The playbook provision creates a second vault.
     tests:
