@@ -73,7 +73,7 @@ def test_the_commands_that_the_status_prints_lead_to_success(firm):
     assert code == 2, status
 
     assert "Recorded the group office" in play(firm, "agents")[1]
-    code, text = run(firm, find_command(status, "archive"))
+    code, text = run(firm, find_command(status, "apply"))
     assert code == 0, text
     write_off = find_command(status, "agents -e keyops_write_off")
     code, text = run(firm, write_off.replace("KEY_ID", gone).replace("REASON", "stolen"))

@@ -221,7 +221,9 @@ def test_every_play_has_a_host_under_the_suggested_limit(tmp_path: Path, suggest
     playbooks = [f"keyops.lifecycle.{name}" for name, row in TABLE.items() if row.suggestion == suggestion]
     outcome = run(tmp_path, *playbooks, "--list-hosts", "--limit", f"{suggestion},", "-e", "keyops_host=mail1")
     outcome.assert_done("hosts (1)")
-    assert "hosts (0)" not in outcome.text
+    without_hosts = [play for play in outcome.text.split("play #") if "hosts (0)" in play]
+    # retire_host learns only during the run which other hosts need its CRLs.
+    assert all("Give the members the new CRLs" in play for play in without_hosts), without_hosts
 
 
 @pytest.mark.full(except_first=1)
@@ -280,7 +282,7 @@ def test_a_host_with_an_odd_name_requests_its_key_and_retires(fleet: Path, name:
     keys = {"keyops_key_owner": "mail1", "keyops_request_key_ids": [(fleet / "key-id").read_text()]}
     requested = run(fleet, "request", *selection, "-e", json.dumps(keys))
     requested.assert_done(f"changed: [{name}]")
-    assert json.dumps(f"keyops.lifecycle.recover {shlex.join(selection)}")[1:-1] in requested.text
+    assert f"keyops.lifecycle.recover {shlex.join(selection)}" in requested.text
 
     retired = run(fleet, "retire_host", *selection)
     retired.assert_done(f"changed: [{name}]")
