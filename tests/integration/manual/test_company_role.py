@@ -47,7 +47,8 @@ def test_the_scenario(tmp_path: Path, calls_apply: bool) -> None:
     # The keys that are there are the only ones that were ever archived, and both agents have approved both requests.
     assert {path[1] for path in stored if path[0] == "records"} == set(key_ids)
     assert len([path for path in stored if path[:-1] == ["requests"]]) == 2
-    assert sorted(path[2] for path in stored if path[0] == "approvals") == sorted(key_ids * 2)
+    approved = [path[2] for path in stored if path[0] == "approvals" and path[1] != "proof"]
+    assert sorted(approved) == sorted(key_ids * 2)
     story.openssl("verify", "-x509_strict", "-CAfile", scenario / "keyops/ca.pem", scenario / "mail/mail.pem")
 
 

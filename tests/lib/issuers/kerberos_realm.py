@@ -11,7 +11,6 @@ import os
 import secrets
 import socket
 import subprocess
-import sys
 import sysconfig
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -21,7 +20,8 @@ from harness import prerequisites
 from rotation.scheduling import wait_for
 from vaults.openbao_cluster import free_ports
 
-_PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
+#: The newest Python for which conda-forge builds gssapi.
+_PYTHON = "3.14"
 _PREFIX = prerequisites.CHECKOUT / f".build/kerberos-python{_PYTHON}"
 _CONFIGURATION = """
 [libdefaults]
@@ -64,7 +64,7 @@ def start_realm(folder: Path) -> Iterator[Realm]:
     """Create a realm in a new directory, and run its KDC."""
     prerequisites.require("kerberos")
     installer = prerequisites.CHECKOUT / "tests/tools/conda-forge"
-    subprocess.run([installer, _PREFIX, f"python={_PYTHON} requests-gssapi=1.4"], check=True)
+    subprocess.run([installer, _PREFIX, f"python={_PYTHON} requests-gssapi=1.4 cryptography"], check=True)
 
     folder.mkdir()
     (port,) = free_ports(1)
@@ -85,7 +85,9 @@ def start_realm(folder: Path) -> Iterator[Realm]:
 
 def _build_environment(folder: Path) -> dict[str, str]:
     checkout = prerequisites.CHECKOUT
-    libraries = [sysconfig.get_path("purelib"), checkout / "tests/lib", checkout / ".build/collections"]
+    # The realm's own libraries come first, because those of the tests are compiled for another Python.
+    own_libraries = _PREFIX / f"lib/python{_PYTHON}/site-packages"
+    libraries = [own_libraries, sysconfig.get_path("purelib"), checkout / "tests/lib", checkout / ".build/collections"]
     return {
         **os.environ,
         "PYTHONPATH": os.pathsep.join(map(str, libraries)),
