@@ -20,6 +20,8 @@ from plays.local_play import Controller
 from vaults.openbao_cluster import Cluster
 from vaults.privileges import run_role
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
+
 pytestmark = pytest.mark.full
 
 
@@ -116,5 +118,7 @@ def test_an_unreachable_ca_does_not_stop_the_next_issuer(tmp_path: Path) -> None
         *revoking("both", down, ({"authority": files}, offered)),
         {"ansible.builtin.debug": {"msg": "ROWS {{ (alone + both) | map(attribute='state') | join(' ') }}"}},
     ]
-    printed = Controller(tmp_path).run(story.Machine("web1", tmp_path, tmp_path / "vault.db"), tasks)
-    assert "ROWS failed revoked" in printed
+    vault_path = tmp_path / "vault.db"
+    open_vault({"backend": "sqlite", "path": str(vault_path), "create": True}, False, True).close()
+    printed = Controller(tmp_path).run(story.Machine("web1", tmp_path, vault_path), tasks)
+    assert "ROWS failed revoked" in printed, printed
