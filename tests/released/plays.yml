@@ -47,6 +47,14 @@ differences:
     expects: An import archives keys although a listed file does not open.
     tests:
       test_import_keys::test_an_old_archive_is_imported_and_an_owner_gets_every_key_back: import-file-does-not-open
+  - guide: 3j
+    expects: A disk gets a key for a changed group before the change is complete.
+    tests:
+      test_apply_kinds::test_a_disk_has_one_disk_key_after_each_change: while the change to it is pending
+  - guide: 3k
+    expects: The role testing stores no proofs next to its agents' approvals.
+    tests:
+      test_company_role::test_the_scenario: Left contains 2 more items
   - guide: 3q
     expects: The playbooks for the agents' single steps.
     tests:
