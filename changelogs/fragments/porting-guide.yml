@@ -286,7 +286,8 @@ breaking_changes:
     persistent, writable directory. With a relative path, a CA signs no first CRL. If it cannot write the default directory, it only renews certificates, and
     the run fails. A run also fails if the records are missing, are started anew or lack a revocation; restore them from a backup. No first CRL is signed
     while a file next to the CA's certificate may be a damaged earlier CRL; replace that file or move it away. None is signed if ``vault.path`` has no vault,
-    even with ``create: true``, and a renewal then fails the run. In a test, run the playbook ``vault`` before a CA's module.
+    even with ``create: true``. The run then fails whenever a CRL is due, also if it only signs certificates. In a test, run the playbook ``vault`` before a
+    CA's module.
   - >-
     **5d. A CA: its key is not replaced unasked, or while all its keys have one CRL URL.** A missing key with the usage ``certificate_signing`` is lost if its
     certificate exists or the vault knows it, because another key would start a new CA. Restore it, or set ``lost: replace`` for one run. Add ``{key_id}`` to
