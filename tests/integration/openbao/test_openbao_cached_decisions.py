@@ -149,6 +149,7 @@ def test_the_end_of_a_waiting_period_does_not_rest_on_the_cache(site, monkeypatc
     clock = lost_quorum.Clock(monkeypatch)
     key_id = site.archive("mail1")
     site.firm.lose(anna="dora", ben="emil", carl="finn")
+    site.officer.run()  # records the new group, which the archiver may not do
     site.archive("mail1")
     site.officer.finish()
     (retirement,) = site.read_status()["status"]["retirements"]

@@ -16,6 +16,7 @@ from simulation.player import playbooks
 from simulation.player.runs import Outcome, Run
 from simulation.world import World
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers import turns
 from vaults.openbao_cluster import Cluster, wait
 from vaults.openbao_duties import Server
 from vaults.openbao_snapshot import bao
@@ -69,6 +70,8 @@ class ServerFleet:
             return status == 404 and bool(self.cluster.root("GET", "keyops/config"))
 
         wait(is_restored, "the server does not restore the snapshot")
+        # Ansible's workers share the log's end only during one run, but all simulated runs have this process.
+        turns._descriptor = turns._create_file()
 
 
 def read_key_id(item: dict) -> str:
