@@ -148,12 +148,9 @@ def _replace_host_under_new_name(team: Team, workflow: Workflow) -> None:
     _erase_disk(team)
     hosts = team.repository / "inventory/hosts.yml"
     hosts.write_text(hosts.read_text().replace("web1:", "web2:"))
-    keys = team.repository / "roles/website/defaults/main.yml"
-    keys.write_text(
-        keys.read_text().replace(
-            "usage: key_agreement", "usage: key_agreement\n    key_owner: web1\n    split_shared: true"
-        )
-    )
+    keys = team.repository / "inventory/group_vars/web.yml"
+    options = "usage: key_agreement\n  key_owner: web1\n  split_shared: true"
+    keys.write_text(keys.read_text().replace("usage: key_agreement", options))
     workflow.commit()
     workflow.import_inventory()
 

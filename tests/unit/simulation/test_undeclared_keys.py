@@ -99,13 +99,12 @@ class Fleet(CountedFleet):
         assert all("to keyops_keys" in row["remedy"] for row in rows)
         return [(row["id"], row["severity"], row["place"]) for row in rows]
 
-    def read_advice(self, succeeds: bool = True) -> tuple[set[str], str]:
-        """Return the playbooks that the status advises, and the text of its steps."""
+    def read_advice(self, succeeds: bool = True) -> tuple[bool, str]:
+        """Return whether the status advises to run apply, and the text of its steps."""
         self.run("status", succeeds, keyops_status_file=f"{self.directory}/status.json")
         steps = json.loads((self.directory / "status.json").read_text())["next"]
         commands = " ".join(step["command"] or "" for step in steps)
-        playbooks = {name for name in ("rotate", "provision", "archive") if f"lifecycle.{name}" in commands}
-        return playbooks, " ".join(step["text"] for step in steps)
+        return "lifecycle.apply" in commands, " ".join(step["text"] for step in steps)
 
     def steal(self, item: dict, succeeds: bool) -> Outcome:
         stolen = self.directory / "stolen.pem"
@@ -230,10 +229,10 @@ def test_a_key_that_is_beyond_recovery_is_reported_until_it_is_written_off(fleet
     group["lost"] = [agent["name"] for agent in group["agents"]]
     assert "today's agents cannot recover it" in fleet.run("rotate", succeeds=False).screen
 
-    playbooks, text = fleet.read_advice(succeeds=False)
-    assert playbooks == set() and f"Add host0:{item['key']} to keyops_keys" in text
+    advises_apply, text = fleet.read_advice(succeeds=False)
+    assert not advises_apply and f"Add host0:{item['key']} to keyops_keys" in text
     fleet.items.append(item)
-    assert fleet.read_advice(succeeds=False)[0] == {"archive"}
+    assert fleet.read_advice(succeeds=False)[0]
     fleet.items.remove(item)
 
     fleet.play(Run("agents", {"keyops_write_off": "host0", "keyops_reason": "not needed"}), **fleet.shared)
@@ -253,11 +252,11 @@ def test_a_due_crl_is_reported_until_the_key_is_declared(fleet: Fleet) -> None:
         assert [problem.id for problem in problems] == ["undeclared-key-overdue"] * 2
         assert "a CRL in its crl_file" in problems[0].text and "the CRL of its CA" in problems[1].text
     assert fleet.list_findings() == [("KL063", "high", item["key"])]
-    playbooks, text = fleet.read_advice(succeeds=False)  # for the agents' certificates
-    assert playbooks == set() and f"{item['key']} to keyops_keys" in text
+    advises_apply, text = fleet.read_advice(succeeds=False)  # for the agents' certificates
+    assert not advises_apply and f"{item['key']} to keyops_keys" in text
 
     fleet.items.append(item)
-    assert fleet.read_advice(succeeds=False)[0] == {"rotate"}
+    assert fleet.read_advice(succeeds=False)[0]
     assert_silent(fleet)
     assert fleet.list_findings() == []
 
@@ -279,8 +278,8 @@ def test_an_expired_certificate_is_a_finding_and_counts_in_the_totals(fleet: Fle
     assert fleet.list_findings(succeeds=False) == [("KL062", "high", item["key"])]
     summary = fleet.audit(succeeds=False)["summary"]
     assert summary["expired_certificates"] == 1
-    playbooks, text = fleet.read_advice(succeeds=False)
-    assert playbooks == set() and "to keyops_keys" in text
+    advises_apply, text = fleet.read_advice(succeeds=False)
+    assert not advises_apply and "to keyops_keys" in text
     assert "Add it to keyops_keys" in fleet.run("rotate", succeeds=False).screen
 
     Path(item["key"]).unlink()
