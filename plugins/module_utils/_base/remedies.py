@@ -100,7 +100,8 @@ def format_line(cause: str, remedy: Remedy) -> str:
     """Return a cause and its remedy as one line."""
     if not remedy.text:
         return cause
-    return f"{cause.removesuffix('.')}. {_LABEL} {remedy.text}"
+    sentence = cause if cause.endswith((".", "?")) else f"{cause}."
+    return f"{sentence} {_LABEL} {remedy.text}"
 
 
 def join_failures(texts: Sequence[str]) -> str:

@@ -57,6 +57,10 @@ def test_the_remedy_and_the_acceptance_begin_lines():
     ]
 
 
+def test_no_full_stop_follows_a_question():
+    assert remedies.format_line("did you mean web1?", Remedy("Correct it")) == "did you mean web1? Remedy: Correct it"
+
+
 def test_no_full_stop_follows_a_command_at_the_end_of_a_line():
     failure = remedies.format_line("It is lost", remedies.Remedy("Run ansible-playbook site.yml --limit web1,"))
     lines = remedies.break_lines(remedies.join_failures([failure, "So is another."])).splitlines()
