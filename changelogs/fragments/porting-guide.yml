@@ -55,7 +55,8 @@ breaking_changes:
     Examples are a missing name or extension, a first certificate that names a host only in its common name or whose signature cannot be verified, a
     self-signed certificate in an item with a CA, and a file ``chain`` that cannot be written. Correct the item, which often needs a ``purpose``, or correct
     the CA and renew the certificate with ``keyops_renew_before``. A certificate that ``cryptography`` cannot parse, such as one with Java 8's ECDSA
-    signature, is kept and fails the run too, because its names cannot be checked. Replace it with the printed command, or set ``issuer: false``.
+    signature, is kept and fails the run too, because its names cannot be checked. Replace it with the printed command, or set ``issuer: false`` and
+    ``certificate`` in its item.
   - >-
     **1k. Every user: another tool's certificate is replaced if it lacks a name or an extended key usage of its item,** so that the host matches the
     inventory. ``apply`` does that only if the item has an issuer, and the new certificate comes from the same CA and has all names and purposes of the

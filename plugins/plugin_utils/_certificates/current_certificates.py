@@ -356,7 +356,7 @@ def list_advice(
     if parsing_problem:
         cause = f"{path}: it is kept, but not compared with request, because {parsing_problem}"
         remedy = "To replace it and its key, " + offer(command, "replace_key", key_id=key_id)
-        remedy += ". To leave it to another tool, set issuer: false in its item"
+        remedy += f". To leave it to another tool, set issuer: false and certificate: {path} in its item"
         yield Message("uncompared-certificate", cause, remedy, place, key_id)
     elif inspection["foreign_key"]:
         differences = _list_differences(current, csr)

@@ -273,7 +273,8 @@ def test_a_certificate_from_java_8_is_replaced_only_on_request(web: Web, part: s
         text = web.certificate.read_text() + encode_like_java_8(web.ca.certificate.read_text(), web.ca)
     web.certificate.write_text(text)
 
-    def replace_key(_problem: problem_ends.Problem) -> None:
+    def replace_key(problem: problem_ends.Problem) -> None:
+        assert f"issuer: false and certificate: {web.certificate} in its item" in " ".join(problem.lines)
         web.rotate()
         assert web.certificate.read_text() == text
         web.rotate(force=True)
