@@ -61,7 +61,7 @@ breaking_changes:
     **1k. Every user: another tool's certificate is replaced if it lacks a name or an extended key usage of its item,** so that the host matches the
     inventory. ``apply`` does that only if the item has an issuer, and the new certificate comes from the same CA and has all names and purposes of the
     present one. Otherwise the run fails. Before you upgrade, look for the warning "another tool installed this certificate", and correct an item that asks
-    for more than its service needs. To leave a certificate to the other tool, set ``issuer: false``.
+    for more than its service needs. To leave a certificate to the other tool, set ``issuer: false`` and its path as ``certificate``.
   - >-
     **1l. Every user: a service must serve its new certificate,** so a reload without effect is noticed. ``verify`` is repeated in every run until it has
     passed. The first run after the upgrade checks each key with ``verify`` once, without a reload. A first certificate may stay unserved for a day. After it

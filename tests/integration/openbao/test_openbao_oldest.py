@@ -69,7 +69,7 @@ def test_the_status_requires_the_duty_auditor(scene: story.Scene, vaults: dict[s
     options = {"recovery_groups": scene.groups(), "find": archived}
     status = host.run("archive_status", vault=vaults["auditor"], **options)
     assert status["not_recoverable"] == 0 and [row["key_id"] for row in status["results"]] == [archived]
-    with pytest.raises(VaultForbidden, match="duty auditor"):
+    with pytest.raises(VaultForbidden, match="Use the login of this task's duty"):
         host.run("archive_status", vault=vaults["archiver"], **options)
 
 
