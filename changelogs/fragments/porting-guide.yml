@@ -23,7 +23,8 @@ breaking_changes:
     A host with an unknown variable gets no first key. An unknown name with ``-e`` stops a run by hand before any work, except ``compromise``.
     Run ``validate``, correct what it lists, and give your own variables another prefix.
     Set ``keyops_strict`` only for ``validate``. In other runs, it now stops only the hosts that have a mistake, so that the others are renewed; to stop a
-    whole pipeline, run ``validate`` first.
+    whole pipeline, run ``validate`` first. ``adopt`` fails if a host lacks a directory of ``keyops_audit_paths``, because a misspelt path would leave keys
+    out. Correct the path, or set ``keyops_audit_search: {missing_paths: ignore}``.
   - >-
     **1e. Every user: ambiguous input is refused,** because it gave another result than you intended. Put names that YAML reads as a number or a boolean in
     quotes, as in ``key_owner``, ``alias`` and ``subject``; if keys were archived under the number that the error shows, quote that number. For a period such
@@ -139,7 +140,8 @@ breaking_changes:
     Examples are an old key that cannot be read, an age identity that cannot be archived, a key that a pattern skips, an overwritten key, an absent device in
     ``keyops_disks``, and shares for an agent whose handover was declined. Follow the printed remedy. Accept the problem for a key that you keep elsewhere,
     and ``disk-is-absent`` for removable disks. The role ``archive`` also fails for an item without ``usage``, which it skipped: set that, or
-    ``archive: false``.
+    ``archive: false``. It also fails if the directory of an item with ``match`` does not exist, because the application may write its keys elsewhere.
+    Correct the path; if the application has not started yet, run ``apply`` instead, or accept ``pattern-directory-missing``.
   - >-
     **3f. A vault: an item that would not bring its key's file back fails the run,** so you learn of it while the file still exists. That is a matched
     keystore without ``format``, a file with its certificate whose item does not declare that, a keystore with legacy ciphers or another ``alias``, and
@@ -310,8 +312,8 @@ breaking_changes:
   - >-
     **6a. HSMs: a missing token or key is not replaced unasked,** so an unmounted store starts no second token with new keys. ``keyops_tokens`` initialises no
     token in place of one on which the vault knows keys of the host. A missing key fails with ``KeyLost`` as in entry 1h, and also if the vault knows it and
-    its item has no ``certificate``. Attach the token. For a replaced token or card, also with ``issue_cards``, set ``lost: replace`` for one run, or accept
-    ``missing-used-token`` and recover the keys.
+    its item has no ``certificate``. Attach the token. For a replaced token or card, also with ``issue_cards``, set ``lost: replace`` for one run. To
+    keep the token's archived keys, set that only in the items of its signing keys, accept ``missing-used-token``, and recover the others.
   - >-
     **6b. HSMs: a key is not generated if its backup is in doubt,** so no CA starts with a key that its backup omits. If a signing key's ``extractable`` would
     have no effect, remove it, or, for a CA's key, set ``usages.certificate_signing.extractable`` to ``allowed`` in the policy. That option of ``private_key``
