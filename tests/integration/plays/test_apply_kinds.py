@@ -242,16 +242,14 @@ def test_a_disk_has_one_disk_key_after_each_change(project, tmp_path):
 
     group["agents"] = agents
     project.run("agents")  # records the group, and fails because its letters have no replies
-    apply(project)
-    edited = read_salt()
-    assert edited != first
-    assert count_archived() == 2
+    assert "while the change to it is pending" in project.run("apply").require_success()
+    assert (read_salt(), count_archived()) == (first, 1)
 
     due = ("-e", f"keyops_rotate_before={format_now()}")
     apply(project, *due)
-    assert read_salt() != edited
+    assert read_salt() != first
     assert_idle(project, *due)
-    assert count_archived() == 3
+    assert count_archived() == 2
 
 
 @pytest.mark.needs("faketime")

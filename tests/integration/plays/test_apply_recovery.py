@@ -138,14 +138,14 @@ def test_one_request_serves_both_calls_on_a_reinstalled_host(team):
     before = {site: team.read_public_key(site) for site in SITES}
     for directory in (*(team.project.keys / site for site in SITES), team.project.directory / "state-web1"):
         shutil.rmtree(directory)
-    refused = team.project.run("restore_host", *HOST).require_failure()
-    request_id = team.request_as_printed(refused)
+    requested = team.project.run("restore_host", *HOST).require_success()
+    request_id = re.findall(r"Request ID: (\w+)", requested)[0]
     for agent in team.agents:
         agent.approve(team.vault, request_id, "web1")
 
     team.play(*RECOVER, "--check").require_success()
     assert not list(team.project.keys.iterdir())
-    team.play(*RECOVER, sites=["shop"]).require_success()
+    assert "lost-key-without-item" in team.play(*RECOVER, sites=["shop"]).require_failure()  # the blog's key
     assert not team.key("blog").parent.exists() and len(team.list_open_requests()) == 1
     team.play(*RECOVER).require_success()
 
