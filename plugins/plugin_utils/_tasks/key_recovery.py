@@ -526,7 +526,7 @@ def explain_missing_approvals(
         message = str(error).replace(COLLECT_REPLIES, f"{COLLECT_REPLIES}. {_locate_replies(task, request_id)}", 1)
         if problems:
             details = "; ".join(problem.format() for problem in problems)
-            damage = f"{len(problems)} approval file(s) are damaged or unreadable: {details}"
+            damage = f"{len(problems)} approval file(s) cannot be used: {details}"
             message = f"{damage}. Without them, {message}"
         steps = remedies.list_steps([*(problem.remedy for problem in problems), error.remedy])
         raise HostFailed({**error.result, "msg": message, "remedies": steps}) from None

@@ -853,8 +853,8 @@ def test_host_that_leaves_during_a_rotation_gives_up_the_successor_too(simulatio
     new_id = cluster.read_keys()[cluster.name]
 
     refused = cluster.play("rotate", keyops_rotate_key_ids=[new_id])
-    assert "provision" in [remedy.get("playbook") for remedy in refused.remedies], refused.message
-    cluster.run("provision")
+    assert "apply" in [remedy.get("playbook") for remedy in refused.remedies], refused.message
+    cluster.run("apply")
     cluster.run("rotate", keyops_rotate_key_ids=[new_id])
 
     assert cluster.read_keys()[cluster.name] not in (key_id, new_id)

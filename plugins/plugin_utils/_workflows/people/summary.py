@@ -162,7 +162,7 @@ def _list_next_steps(run: PeopleRun, totals: protocol.Totals) -> Iterator[str]:
 
     directory = run.observed.station["directory"]
     if CRLS in run.progress["events"]:
-        yield "publish the CRLs. If hosts have a crl_file, run apply to update it."
+        yield "publish the CRLs, at a crl_url as the crl.der next to each. If hosts have a crl_file, run apply."
     if _list_pending(run):
         yield "have the requests approved at the CA, and run this again."
     if totals["files"]:

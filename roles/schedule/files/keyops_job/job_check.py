@@ -45,7 +45,7 @@ DUTIES = {
     "keyops.lifecycle.deposit": "migrator",
 }
 #: The remedy if the collection is not found.
-COLLECTION_REMEDY = "correct the name, or set ANSIBLE_COLLECTIONS_PATH in the job's environment"
+COLLECTION_REMEDY = "correct the name, or add environment: {ANSIBLE_COLLECTIONS_PATH: DIRECTORY} to the job"
 #: Ansible's report of an error. Group 1 is a plain message with its remedy, and group 2 a task's message in JSON.
 _ANSIBLE_ERROR = re.compile(
     r"^(?:\[ERROR\]: |ERROR! )(.+(?:\n *Remedy: .+)?)|^fatal: .*?\"msg\": (\"(?:[^\"\\]|\\.)*\")", re.MULTILINE
