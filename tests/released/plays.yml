@@ -166,6 +166,7 @@ tests:
   - test_people_guide
   - test_pkcs12_folder
   - test_policy
+  - test_production
   - test_program_keys
   - test_recover_data
   - test_recover_places
@@ -181,14 +182,17 @@ tests:
   - test_schedule_duty
   - test_schedule_inputs
   - test_schedule_timers
+  - test_scheduled_archival
   - test_serial
   - test_services_fleet
   - test_status
   - test_stock_hosts
+  - test_team_example
   - test_team_role_fleet
   - test_tls_guide
   - test_token_life
   - test_token_modules
+  - test_tutorial
   - test_typed_keys
   - test_validate
   - test_vault_secret_id

@@ -18,7 +18,7 @@ from pathlib import Path
 CHECKOUT = Path(__file__).resolve().parents[3]
 GIT = ("git", "-c", f"safe.directory={CHECKOUT}", "-C", str(CHECKOUT))
 
-#: Some tests run the plays in docs/ and examples/. Only helpers import agent/.
+#: Some tests run the plays in docs/, examples/ and README.md. Only helpers import agent/.
 _FROM_RELEASE = ("agent", "demo", "docs", "examples", "molecule", "tests")
 #: These install and start the product, so they must match it.
 _TOOLS = ("tests/environments", "tests/fleet", "tests/tools")
@@ -33,7 +33,7 @@ def write_files(commit: str, tree: Path) -> None:
     subprocess.run([CHECKOUT / "tests/tools/copy-tree", tree], check=True)
     for name in _FROM_RELEASE:
         shutil.rmtree(tree / name)
-    _extract(commit, _FROM_RELEASE, tree)
+    _extract(commit, (*_FROM_RELEASE, "README.md"), tree)
     for name in _TOOLS:
         shutil.rmtree(tree / name)
         shutil.copytree(CHECKOUT / name, tree / name)
