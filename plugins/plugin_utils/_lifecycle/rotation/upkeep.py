@@ -462,5 +462,9 @@ def _record(state: RotationState, context: Context, kept: Kept, certificates: Ma
 
     cloned_keys.report(context.clones, items, outcome, certificates)
     if host.vault is not None and not host.check_mode and not outcome.fatal:
-        locations = {row["key_id"]: row["key"] for row in outcome.generated.rows if row["key_id"]}
+        # A key that is neither archived nor certified is nobody's yet, so its item's owner can still be corrected.
+        archive_rows = outcome.archived.rows if outcome.archived else ()
+        unused = {row["key"] for row in archive_rows if row["refusal"] and not certificates.get(row["key"])}
+        rows = [row for row in outcome.generated.rows if row["key"] not in unused]
+        locations = {row["key_id"]: row["key"] for row in rows if row["key_id"]}
         former_owners.note_owners(host.vault, host.name, locations, state.items.owned)
