@@ -50,6 +50,11 @@
         __keyops_duty: restorer
       when: __keyops_keys | keyops.lifecycle.key_options('key_services', none, keyops_rotation_notify is defined) | length > 0
 
+    - name: Name the unreadable lists, which may have the item of a withheld key
+      keyops.lifecycle._fail:
+        failures: "{{ query('keyops.lifecycle._unreadable_lists') }}"
+      when: __keyops_recovery.failed | default(false) and query('keyops.lifecycle._unreadable_lists') != []
+
 - name: Fail if a key has no destination on this host
   keyops.lifecycle._fail:
     failures: "{{ [__keyops_no_destination] + query('keyops.lifecycle._unreadable_lists') }}"

@@ -116,7 +116,8 @@ def test_only_keys_with_an_item_are_recovered(site):
         agent.approve(site.vault, request_id, "web1")
     site.break_list()
 
-    site.fail("recover", *HOST)
+    withheld = site.project.run("recover", *HOST).require_failure()
+    assert "recovery-without-item" in withheld and CAUSE in withheld
     assert "ENCRYPTED" in mail.read_text()
     assert not shop.exists()
     site.fail("request", *HOST)
