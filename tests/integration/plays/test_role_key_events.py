@@ -109,7 +109,7 @@ class Fleet:
     def __init__(self, directory: Path) -> None:
         self.project = Project(directory)
         self.vault = directory / "vault/vault.db"
-        self.agents = [story.make_agent(directory, name, "EC:P-256") for name in ("anna", "ben")]
+        self.agents = [story.make_agent(directory, name, "EC:P-256", days=900) for name in ("anna", "ben")]
         common_ca = authorities.authority(directory / "common-ca", days=900)
         wiki_ca = authorities.authority(directory / "wiki-ca", days=900)
         self.applications = [
@@ -240,7 +240,7 @@ def _steal(fleet: Fleet) -> None:
 def _change_agents(fleet: Fleet) -> None:
     """Replace Anna with Berta. The next recovery needs Berta's share of every key."""
     anna, ben = fleet.agents
-    berta = story.make_agent(fleet.project.directory, "berta", "EC:P-256")
+    berta = story.make_agent(fleet.project.directory, "berta", "EC:P-256", days=900)
     fleet.appoint([berta, ben])
     anna.hand_over(fleet.vault, berta)
     berta.take_over(fleet.vault, anna)

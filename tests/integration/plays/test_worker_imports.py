@@ -19,6 +19,12 @@ from plays import story
 from plays.local_play import CHECKOUT, OWN_PYTHON
 
 HOSTS = ("host1", "host2", "host3", "host4")
+LOADED_ON_DEMAND = (
+    "module_utils/_pki/keys/pem_causes.py",  # hosts share the code that imports it
+    "plugin_utils/_messages/catalogue/",  # only for a task with a message
+    "plugin_utils/_ansible/item_origins.py",  # these two only for the role archive, not for its module
+    "plugin_utils/_lifecycle/declaration/described_items.py",
+)
 #: Runs ansible-playbook, and logs each file of the collection that a worker loads. It counts executions, because the
 #: tests' bytecode cache would hide compilations.
 OBSERVED_PLAYBOOK = """
@@ -93,4 +99,4 @@ def test_even_the_first_workers_inherit_the_code_for_key_files(tmp_path: Path) -
     loaded += list_loaded_files(tmp_path, "rotate", "host2", *limit, "-e", f"keyops_rotate_before={now}")
     for playbook in ("provision", "rotate", "archive"):
         loaded += list_loaded_files(tmp_path, playbook, "host2", *limit)
-    assert set(loaded) <= {"module_utils/_pki/keys/pem_causes.py"}  # hosts share the code that imports it on demand
+    assert [path for path in loaded if not path.startswith(LOADED_ON_DEMAND)] == []

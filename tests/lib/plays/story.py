@@ -440,7 +440,12 @@ class Agent:
 
 
 def make_agent(
-    folder: Path, name: str, algorithm: str = "RSA:3072", signing: str = "EC:P-256", wrapping: str | None = None
+    folder: Path,
+    name: str,
+    algorithm: str = "RSA:3072",
+    signing: str = "EC:P-256",
+    wrapping: str | None = None,
+    days: int = 30,
 ) -> Agent:
     """Create a test recovery agent with new keys and self-signed certificates in ``folder/name``.
 
@@ -453,7 +458,8 @@ def make_agent(
     if wrapping:
         keys.append(("wrapping", wrapping, "keyEncipherment"))
     for kind, key_type, usage in keys:
-        create_key_and_certificate(folder / f"{kind}.key", folder / f"{kind}.pem", f"{name} {kind}", key_type, usage)
+        key, certificate = folder / f"{kind}.key", folder / f"{kind}.pem"
+        create_key_and_certificate(key, certificate, f"{name} {kind}", key_type, usage, days)
     return Agent(name, folder)
 
 

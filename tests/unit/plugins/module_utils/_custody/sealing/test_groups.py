@@ -23,9 +23,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing.
     require_wrapping_certificates,
 )
 
-#: Certificates that openssl makes during this run are valid then.
-NOW = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(hours=1)
 DAY = datetime.timedelta(days=1)
+#: Certificates that openssl makes during this run are valid then, even if the run takes hours.
+NOW = datetime.datetime.now(datetime.timezone.utc) + DAY / 2
 
 
 class Options:
