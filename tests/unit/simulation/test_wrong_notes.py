@@ -13,7 +13,7 @@ from pathlib import Path
 from unittest import mock
 
 import pytest
-from simulation import wrong_notes
+from simulation import drill, wrong_notes
 from simulation.hosts import ROOT_KEY, TOKEN_CA_KEY, TOKEN_DECRYPTION_KEY
 from simulation.player import playbooks
 from simulation.player.runs import Run
@@ -99,7 +99,9 @@ def test_wrong_note_destroys_no_key_and_publishes_nothing_foreign(simulation, ki
     for playbook in NIGHTLY:
         play(simulation, playbook)  # a note may stop a run
 
-    assert key_ids <= list_key_ids(simulation)
+    removed = key_ids - list_key_ids(simulation)
+    assert not removed or kind == "ban"  # a banned key leaves its host if the agents can recover it
+    assert all(drill.can_recover(simulation.world, key_id, "backup@example.com") for key_id in removed)
     assert job.foreign_file.exists()
     for path in (*staff.list_waiting("certificates"), *host.keys_dir.glob("*.pem")):
         assert job.foreign_certificate not in path.read_text().replace("\n", ""), path
