@@ -108,7 +108,9 @@ def test_a_recorded_letter_is_answered_when_it_is_dropped_on_the_program(tmp_pat
     os.renames(agents / "quinn", tmp_path / "keyops/quinn")
     (letter,) = tmp_path.rglob("*.letter.txt")
     letter.write_bytes(letter.read_bytes().replace(b"\n", b"\r\n"))  # as a mail program saves it
-    digests = [spoken_code.hash_agent(*directory.read(agents / name).key_ids) for name in ("pia", "sam")]
+    lost, successor, recipient = (directory.read(agents / name).key_ids for name in ("rosa", "sam", "pia"))
+    officers_digest = spoken_code.hash_succession(lost[0], successor[0], successor[1], recipient[0])
+    digests = [officers_digest, spoken_code.hash_agent(*recipient), spoken_code.hash_agent(*successor)]
 
     run(tmp_path, letter, typed=[spoken_code.format_code(digest) for digest in digests])
 

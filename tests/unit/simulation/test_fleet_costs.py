@@ -354,12 +354,13 @@ def test_a_host_outside_the_limit_is_read_once(tmp_path: Path, scenario: Scenari
 
 @pytest.mark.full
 @pytest.mark.system
-def test_compromise_reads_a_host_outside_the_limit_once(tmp_path: Path) -> None:
+def test_compromise_reads_a_host_outside_the_limit_a_few_times(tmp_path: Path) -> None:
     fleet = create_fleet(tmp_path, 6)
     run = compromise(fleet, fleet.names)
     cost = measure(fleet, replace(run, limit=f"{fleet.names[-1]},localhost"))
     assert "host1" in cost.outcome.screen  # it has not been searched
-    assert [cost.reads[host] for host in fleet.names[1:-1]] == [1] * 4  # host0 stands for their issuers
+    # For its settings, for the host of a CA, and for other CAs that may have certified the key.
+    assert [cost.reads[host] for host in fleet.names[1:-1]] == [3] * 4  # host0 stands for their issuers
 
 
 @pytest.mark.full

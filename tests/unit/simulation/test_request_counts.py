@@ -79,5 +79,5 @@ def test_the_requests_for_one_host_are_limited(fleet, rotations):
     # Every 32 events, one worker also verifies the heads that the controller is about to forget.
     for _rotation in range(1, rotations):
         assert count_rotation(fleet) <= 263
-    assert count(fleet, "rotate") <= 40
+    assert count(fleet, "rotate") <= 41 + rotations  # each old key may have been banned
     assert count(fleet, "provision") <= 50 + PER_PREDECESSOR * rotations

@@ -172,7 +172,7 @@ def release(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def list_facts(result):
     """Return a result without what is left to do, because that release only warned of some of it."""
     facts = takewhile(lambda line: not line.startswith(("Left to do:", "Advice")), result["lines"])
-    lines = [line.partition(": the thief can decrypt")[0] for line in facts]
+    lines = [re.sub(r"docs/\S+\.md", "PAGE", line.partition(": the thief can decrypt")[0]) for line in facts]
     return {name: value for name, value in result.items() if name not in ("left", "remedies")} | {"lines": lines}
 
 

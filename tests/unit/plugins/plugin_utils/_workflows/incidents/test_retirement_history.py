@@ -33,6 +33,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault impo
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 
 STEPS = {"check": {}, "begin": {"record": True}, "list": {}, "record": {"record": True}, "finish": {"finish": True}}
+#: That release wrote a serial number, which has 40 digits here, with whole bytes.
+LEADING_ZERO = re.compile(r"\b0(?=[0-9a-f]{39}\b)")
 REMEDY_START = re.compile(r"\. (?:Remedy: |Have the missing|Unless it is)")
 RELEASE_1_6_0 = "d16da9f"
 RUN_STEPS = """
@@ -265,7 +267,7 @@ def test_removals_and_revocations_are_those_of_release_1_6_0(site, release, situ
     )
     site.restore(backup)
 
-    expected_results = json.loads(released.stdout)
+    expected_results = json.loads(LEADING_ZERO.sub("", released.stdout.decode()))
     assert expected_results[-1]["lines"] or situation == "sharer"
     for result, expected in zip(site.run_steps(steps), expected_results, strict=True):
         # These headings are new since that release.
