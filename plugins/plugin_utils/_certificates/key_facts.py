@@ -225,7 +225,7 @@ class VaultFacts:
         unknown_hosts: The hosts that have or had the key, and are neither in the inventory nor retired.
         token_refusal: Why a key on a token may not be replaced (token_removal.py); set only if it otherwise would be.
         has_record: The key is archived.
-        was_banned: The key has vanished, and the last one that the vault knew at its location is banned.
+        was_banned: The key has vanished, and both the vault and any remaining certificate show that it is banned.
     """
 
     generated: datetime.datetime | None = None

@@ -16,9 +16,15 @@ from .rotation_rows import CheckedRow
 
 
 def was_banned(host: ManagedHost, item: KeyItem, row: CheckedRow) -> bool:
-    """Return whether a key has vanished, and the last one that the vault knew there is banned, so must not return."""
+    """Return whether a key has vanished, and the last one that the vault knew there is banned, so must not return.
+
+    A restored vault may not know the banned key's replacement. A remaining certificate must therefore be that of a
+    banned key too.
+    """
     has_vanished = row["key_id"] is None and bool(row["has_public_files"] or row["next_key_id"])
     if host.vault is None or not has_vanished:
+        return False
+    if row["other_key_id"] and not standing.find_banned(host.vault, [row["other_key_id"]]):
         return False
     key = item["key"]
     key_id = lost_keys.find_expected_keys(host, [key]).in_task.get(key)
