@@ -6,7 +6,8 @@
 
 An entry stays while a valid certificate depends on it, also on a host that the inventory lacks. A banned root, and one
 that the operator has removed from ``keyops_trusted_roots``, never stay. A root with the name of a listed CA may be that
-CA's lost key, so it stays. Unless its key was at that CA's location, that is a problem.
+CA's lost key, so it stays. Unless its key was at that CA's location, that is a problem. The list names a CA by its
+certificate file, so a root that was in such a file has not been removed, whatever the item's key and name are now.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ from ....module_utils._base.errors import FormatError
 from ....module_utils._base.formats import canonical
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations import spellings
+from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
 from ....module_utils._pki.ca import trusted_cas
 from ....module_utils._protocol.key_services import FormerEntry, TrustRequest
@@ -25,6 +27,7 @@ from ..._ansible.host_reply import explain_malformed_reply
 from ..._ansible.managed_host import ManagedHost
 from ..._state.ledger import known_roots, presence, standing
 from ..._state.ledger.ca_dependence import CaDependence, InstalledRoot, Need
+from ..._state.ledger.entries import managed_keys
 from ..._state.ledger.presence import RunHosts
 from ..._state.vault.contract import Vault
 
@@ -34,11 +37,13 @@ class DeclaredCa:
     """Where the inventory declares a CA.
 
     Attributes:
+        certificates: The paths of its certificate.
         root_names: If ``keyops_trusted_roots`` lists the CA, the names in the certificates that it has reported.
     """
 
     host: str
     location: str
+    certificates: Collection[str]
     root_names: Collection[str]
 
 
@@ -71,25 +76,30 @@ def select_kept(
             canonical.check_fields(entry, {"ca_id": str, "name": str, "key_id": str, "is_own": bool}, "an entry")
             if entry["key_id"]:
                 canonical.check_digest(entry["key_id"])
-    entries = [entry for entry in entries if not _is_unlisted_root(host, request, entry)]
+    still_listed = [entry for entry in entries if _was_in_listed_file(host.vault, entry, cas)]
+    entries = [entry for entry in entries if entry in still_listed or not _is_unlisted_root(host, request, entry)]
     if host.vault is None or not entries:
         return KeptEntries([entry["ca_id"] for entry in entries if entry["is_own"]])
 
     dependence = CaDependence(host.vault, RunHosts(host.all_names, seen=[host.name]), host.check_mode)
     needs: list[tuple[FormerEntry, Need]] = []
     for entry in entries:
-        if entry["key_id"] and not _is_unlisted_namesake(entry, dependence.iterate_installed(entry["key_id"]), cas):
+        if not entry["key_id"]:
+            continue
+        installed = dependence.iterate_installed(entry["key_id"])
+        if entry in still_listed or not _is_unlisted_namesake(entry, installed, cas):
             needs.append((entry, dependence.find_root_need(entry["ca_id"], entry["key_id"])))
 
     kept_roots = [root for root, need in needs if need.is_needed]
     root_ids = {root["ca_id"] for root in kept_roots}
     root_ids.update(map(trusted_cas.read_identifier, trusted_cas.load(request["roots"])))
     needs += [(entry, dependence.find_crl_need(entry["ca_id"], root_ids)) for entry in entries if not entry["key_id"]]
+    unlisted_roots = [root for root in kept_roots if root not in still_listed]
     return KeptEntries(
         needed=[entry["ca_id"] for entry, need in needs if need.is_needed],
         for_unknown_hosts=[entry["ca_id"] for entry, need in needs if need.unknown_hosts],
         advice=[_explain_unknown_hosts(entry, need.unknown_hosts) for entry, need in needs if need.unknown_hosts],
-        namesakes=[root["key_id"] for root in kept_roots if not _shares_origin(host.vault, request, root)],
+        namesakes=[root["key_id"] for root in unlisted_roots if not _shares_origin(host.vault, request, root)],
     )
 
 
@@ -110,6 +120,19 @@ def list_removable_roots(host: ManagedHost, entries: Sequence[FormerEntry]) -> l
     key_ids = [entry["key_id"] for entry in entries if entry["key_id"]]
     banned = standing.find_banned(vault, key_ids)
     return [key_id for key_id in key_ids if key_id in banned or known_roots.list_origins(vault, [key_id])]
+
+
+def _was_in_listed_file(vault: Vault | None, entry: FormerEntry, cas: Sequence[DeclaredCa]) -> bool:
+    """Return whether an entry is a root whose key had the certificate file that the list still names."""
+    if vault is None or not entry["key_id"]:
+        return False
+    for origin in known_roots.list_origins(vault, [entry["key_id"]]):
+        listed = [ca for ca in cas if ca.root_names and ca.host == origin.host]
+        for key, path in managed_keys.find_undeclared(vault, origin.host, declared=()).items():
+            is_origin = KeyLocation.parse(key).identity_in_use == origin.location
+            if is_origin and any(path in ca.certificates for ca in listed):
+                return True
+    return False
 
 
 def _is_unlisted_namesake(root: FormerEntry, installed: Iterable[InstalledRoot], cas: Sequence[DeclaredCa]) -> bool:

@@ -168,7 +168,8 @@ class Member:
         for ca in self._all_cas:
             chains = reports[ca.name].chains if ca.name in self._lists.root_names else []
             names = {trusted_cas.load([chain])[0].subject.rfc4514_string() for chain in chains}
-            located.append(former_entries.DeclaredCa(ca.item_host or ca.host, ca.options["key"], names))
+            host = ca.item_host or ca.host
+            located.append(former_entries.DeclaredCa(host, ca.options["key"], ca.certificates, names))
         return located
 
     def _record_crls(self, rows: Sequence[protocol.TrustRow]) -> None:
