@@ -13,7 +13,7 @@ from collections.abc import Collection, Iterator
 from cryptography.hazmat.primitives import hashes
 
 from simulation import drill, locations, pki
-from simulation.checks import serving
+from simulation.checks import departures, serving
 from simulation.checks.transition import Transition, require
 from simulation.hosts import Host
 from simulation.ledger import Key
@@ -162,7 +162,8 @@ def check_retirement(step: Transition) -> Iterator[str]:
                     yield "4: a retirement spares a shared key"
     for key_id in step.ledger.told.with_owners:
         key = step.ledger.keys[key_id]
-        require(newly_revoked.isdisjoint(key.certificates), "4: retirement", f"a person still uses {key.name}")
+        is_revoked = any(departures.was_revoked_by_run(step, serial) for serial in newly_revoked & {*key.certificates})
+        require(not is_revoked, "4: retirement", f"a person still uses {key.name}")
         yield "4: a retirement spares a person's key"
     if newly_revoked:
         yield "4: a retirement revokes only its own certificates"
