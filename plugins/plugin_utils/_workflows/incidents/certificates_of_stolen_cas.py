@@ -54,5 +54,7 @@ def _list_for_hosts(
     plays = dict.fromkeys(manager.offer_play(inventory) for manager in owners if manager.is_play)
     for play in list(plays)[:_MAX_NAMED]:
         remedy += play + " for the keys of your own play. "
+    if any(manager.is_unmanaged for manager in owners):
+        remedy += "An unmanaged key gets a new certificate only if you declare it again. "
     remedy += "Then run this again."
     return [Obligation(Kind.REPLACE_CERTIFICATES, key_id=ca_key_id, cause=cause, remedy=remedy)]
