@@ -449,15 +449,17 @@ def _recommend_for_deposits(status: Status) -> Iterator[_Step]:
     """Recommend actions for the copies of the archive at escrow agencies: collect receipts, or replace stale copies."""
     for row in status["deposits"]:
         if row["awaiting_receipt"]:
+            text = f"Have {row['group']} verify the new deposit, and store their receipt."
             yield _Step(
-                f"Have {row['group']} verify the new deposit, and store their receipt.",
+                offer(text, "store_receipt", group=row["group"]),
                 "deposit",
                 ("keyops_deposit_receipt=FILE", "keyops_deposit_receipt_certificate=FILE"),
             )
         elif explanations.explain_deposit(row["counts"]):
             group_variable = format_variable("keyops_deposit_group", row["group"])
+            text = f"Complete any handover in {row['group']}, then write a new deposit."
             yield _Step(
-                f"Complete any handover in {row['group']}, then write a new deposit.",
+                offer(text, "write_deposit", group=row["group"]),
                 "deposit",
                 (group_variable, "keyops_deposit_file=FILE", "keyops_deposit_key=FILE"),
             )

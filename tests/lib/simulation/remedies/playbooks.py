@@ -16,7 +16,7 @@ from simulation.player.runs import Run
 from simulation.remedies import hosts, incidents, people
 from simulation.remedies.registry import action, follow, run_and_follow
 from simulation.runner import Manner, Simulation
-from simulation.steps import agents, backups, keys, retention
+from simulation.steps import agents, backups, escrow, keys, retention
 from simulation.token_reader import TokenObject
 
 #: One run of these does all that they can do. The others are procedures, which are repeated until they succeed.
@@ -67,6 +67,19 @@ def run_play(simulation: Simulation, remedy: dict, _failed: Run) -> None:
 def recover(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     """Run ``request``, and do what it says: let the agents answer their letters, and run ``recover``."""
     _request_and_recover(simulation, read_variables(remedy))
+
+
+@action
+def write_deposit(simulation: Simulation, _remedy: dict, _failed: Run) -> None:
+    """Write a new deposit for the escrow agency."""
+    if not escrow.write_deposit(simulation, Manner()):
+        follow(simulation, simulation.last.run, simulation.last.outcome)
+
+
+@action
+def store_receipt(simulation: Simulation, _remedy: dict, _failed: Run) -> None:
+    """Have the escrow agency verify the last deposit, and store its receipt."""
+    escrow.exchange_receipt(simulation)
 
 
 @action

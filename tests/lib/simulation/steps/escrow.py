@@ -30,8 +30,8 @@ def deposit(simulation: Simulation, choices: Choices) -> None:
     """Write a deposit. The agency may verify it, and return a receipt."""
     _require_escrow_group(simulation)
     has_receipt = choices.flag("receipt", 0.4)
-    if _write_deposit(simulation, Manner.choose(choices)) and has_receipt:
-        _exchange_receipt(simulation)
+    if write_deposit(simulation, Manner.choose(choices)) and has_receipt:
+        exchange_receipt(simulation)
 
 
 @step("escrow", weight=1.5)
@@ -41,12 +41,12 @@ def deposit_from_restored_vault(simulation: Simulation, choices: Choices) -> Non
     manner = Manner.choose(choices)
     backups.back_up(simulation, choices)
     simulation.run(Run("rotate", {"keyops_rotate_before": f"{simulation.world.clock.now():%Y-%m-%dT%H:%M:%SZ}"}))
-    _write_deposit(simulation, Manner())
+    write_deposit(simulation, Manner())
 
     backups.restore_vault(simulation, simulation.notes["backups"][-1])
-    _write_deposit(simulation, Manner())
+    write_deposit(simulation, Manner())
     simulation.run(Run("merge", backups.ACCEPTANCE))
-    _write_deposit(simulation, manner)
+    write_deposit(simulation, manner)
 
 
 def _require_escrow_group(simulation: Simulation) -> None:
@@ -54,7 +54,7 @@ def _require_escrow_group(simulation: Simulation) -> None:
         raise NotApplicable("there is no escrow group")
 
 
-def _write_deposit(simulation: Simulation, manner: Manner) -> bool:
+def write_deposit(simulation: Simulation, manner: Manner) -> bool:
     """Run ``deposit``, and return whether it has written or confirmed the right vault's deposit."""
     world = simulation.world
     world.deposit_path.parent.mkdir(mode=0o700, exist_ok=True)
@@ -67,7 +67,7 @@ def _write_deposit(simulation: Simulation, manner: Manner) -> bool:
     return simulation.last.is_success_of("deposit")
 
 
-def _exchange_receipt(simulation: Simulation) -> None:
+def exchange_receipt(simulation: Simulation) -> None:
     """Have the agency verify the deposit and sign a receipt, and store that."""
     world = simulation.world
     agency = world.office.agents[world.office.escrow_members[0]].files.folder
