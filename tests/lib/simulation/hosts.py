@@ -261,14 +261,19 @@ class Host:
             item["request"]["path"] = own["request"]["path"]
         self.declare(name, item)
 
-    def declare_new_label(self, name: str, number: int) -> None:
-        """Declare another key like one on the token, with its own label and files. Its service is not simulated."""
+    def declare_new_label(self, name: str, number: int, archive: bool) -> None:
+        """Declare another key like one on the token, with its own label and files. Its service is not simulated.
+
+        With ``archive``, the new item does not inherit ``archive: false``.
+        """
         label = f"hsm-new{number}"
         item = copy.deepcopy(self.items[name])
         self._write_uri(label, item)
         item["certificate"] = str(self.keys_dir / f"{label}.pem")
         item["request"]["path"] = str(self.keys_dir / f"{label}.csr")
         item.pop("restart", None)
+        if archive and item.get("archive") is False:
+            item.update(archive=True, through_memory=not self.token.can_wrap)
         self.items[label] = item
 
     def add_volume(self) -> Volume:

@@ -246,16 +246,17 @@ class TokenRotation(RotatingStore):
         private = self._get_pair(rotation, current.location, current.facts.key_id).private
         capabilities = self._get_token(rotation).capabilities
         predecessor_label = build_predecessor_name(private.label, current.facts.key_id)
+        new_label = _offer_new_label(current, private)
         if capabilities.relabelling == "by_id" and len(predecessor_label) > key_pairs.MAX_NAME_LENGTH:
-            return OptionError("the old key's label would be too long for this token", _offer_new_label(current))
+            return OptionError("the old key's label would be too long for this token", new_label)
         if _is_bound_to_label(self._get_token(rotation), private):
             problem = f"the key {private.label!r} is sealed, so it cannot be relabelled, and the token cannot wrap keys"
-            return OptionError(problem, _offer_new_label(current))
+            return OptionError(problem, new_label)
         obstacle = renaming.find_obstacle(private, capabilities)
         if obstacle is None:
             return None
         if not renaming.can_relabel(capabilities):
-            return OptionError(f"{obstacle}, so no successor can take this key's label", _offer_new_label(current))
+            return OptionError(f"{obstacle}, so no successor can take this key's label", new_label)
         if not _only_signs(private):
             return OptionError(obstacle, _offer_recovery(current))
 
@@ -356,13 +357,12 @@ def _is_bound_to_label(token: OpenToken, private: TokenObject) -> bool:
     return needs_wrapping and not _only_signs(private) and not memory_keys.can_wrap(token)
 
 
-def _offer_new_label(current: StoredKey) -> Remedy:
+def _offer_new_label(current: StoredKey, private: TokenObject) -> Remedy:
     """Return the steps that replace a key without a rotation."""
-    declare = offer(
-        "add an item with a new label (object=) and its own paths for certificate and CSR",
-        "use_new_label",
-        key=current.location,
-    )
+    text = "add an item with a new label (object=) and its own paths for certificate and CSR"
+    if not _only_signs(private):  # the old item may have archive: false only because its key cannot leave the token
+        text += ", but without archive: false if the new key must be recoverable"
+    declare = offer(text, "use_new_label", key=current.location)
     return (
         "To change to a new key, " + declare + f", and run {APPLY.name}. Then configure its services, or a CA's "
         "issuers, with that key. Once no data or certificate depends on the old key, set state: absent in its item, "

@@ -530,7 +530,8 @@ def _explain_lost_quorum(decision: ArchiveDecision, latest: Record) -> Remedy:
         for option in ("archive", "through_memory")
     )
     waive = Remedy(text, tuple(steps))
-    return "If too few agents still have their keys for that, " + waive + ", and change to a key with a new label"
+    change = ", and change to a key with a new label. Give its item archive: true and through_memory: true"
+    return "If too few agents still have their keys for that, " + waive + change
 
 
 def _explain_sealing_again(decision: ArchiveDecision, latest: Record, spec: ArchiveSpec) -> Remedy:

@@ -142,7 +142,7 @@ def use_new_label(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     host, name = found
     replaced = simulation.notes.setdefault("replaced labels", [])
     replaced.append(name)
-    host.declare_new_label(name, len(replaced))
+    host.declare_new_label(name, len(replaced), archive="without archive: false" in remedy["text"])
     simulation.run(Run("apply", limit=host.name))
     host.items[name]["state"] = "absent"
     run_and_follow(simulation, Run("apply", limit=host.name))
