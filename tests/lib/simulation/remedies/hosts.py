@@ -155,10 +155,16 @@ def free_space(_simulation: Simulation, _remedy: dict, _failed: Run) -> None:
 
 @action
 def repair_service(simulation: Simulation, remedy: dict, _failed: Run) -> None:
-    """Remove the faults of a host's services, without reloading or starting any."""
+    """Remove the faults of a host's services, and correct the item if asked to. Reload or start no service."""
     host = simulation.world.find_host(remedy["from"])
-    for name in host.manager.list_names() if host else ():
+    if host is None:
+        return
+    for name in host.manager.list_names():
         host.set_service_fault(name, "")
+    if "restart instead of reload" in remedy["text"]:
+        for item in host.items.values():
+            if item["key"] == remedy["key"] and "reload" in item:
+                item["restart"] = item.pop("reload")
 
 
 @action
