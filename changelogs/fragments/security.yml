@@ -40,6 +40,9 @@ security_fixes:
     earlier CRL, could also drop revocations. To find out, run ``apply`` with the right vault, which names each missing revocation whose certificate the vault
     has. For other certificates, compare the CRL with one that you have published earlier.
   - >-
+    CAs - ``compromise`` could succeed while a member accepted the stolen key. This happened if the member had missed the revocation, and the CA's key was
+    then lost and replaced. To find such members, run ``apply``, which fails with ``incomplete-kept-crl``.
+  - >-
     CAs - a key on a token could be generated as unextractable against its item, so the device's backup omits it. To find such keys, run ``apply``, which
     fails with ``ignored-extractable``.
   - >-

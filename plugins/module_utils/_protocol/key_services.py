@@ -260,6 +260,9 @@ class FormerEntry(TypedDict):
     key_id: str
     #: Whether one of the member's own certificates depends on it.
     is_own: bool
+    file: str
+    #: For a CRL, the serial numbers in all CRLs of its key in that file, in hexadecimal.
+    serials: list[str]
 
 
 class CrlDates(TypedDict):

@@ -237,6 +237,31 @@ def test_revocations_that_a_rebuilt_intermediate_hides_from_gnutls_fail_the_run(
     problem_ends.check("hidden-revocations", provision, "Restore that CA's records", restore_records)
 
 
+def test_a_kept_crl_of_a_lost_key_fails_the_run_if_it_lacks_a_revocation(fleet, tmp_path):
+    fleet.members[0]["issuer"] = build_issuer(fleet.root, "safe")
+    fleet.add_member("web2", "still-valid")
+    fleet.run("provision")
+    fleet.unreachable = {"web1"}
+    stolen, _outcome = report_theft(fleet, fails_with="web1")
+    fleet.unreachable = set()
+    [last_crl] = tmp_path.glob("ca1/ca-records/*/crl.pem")
+    lost_ca = shutil.copy(fleet.issuing["certificate"], tmp_path / "lost-ca.pem")
+    Path(fleet.issuing["key"]).unlink()
+    fleet.issuing["lost"] = "replace"
+    fleet.run("provision", limit="ca1")
+
+    def provision(variables):
+        return fleet.play(Run("provision", variables, limit="web1"), **fleet.variables)
+
+    def add_last_crl(_problem):
+        assert fleet.verify(stolen) == "OK"
+        fleet.variables["keyops_crls"] = [str(last_crl), str(lost_ca)]
+
+    problem_ends.check("incomplete-kept-crl", provision, "Add the last CRL", add_last_crl)
+    assert "certificate revoked" in fleet.verify(stolen)
+    assert fleet.verify() == "OK"
+
+
 @pytest.mark.full
 def test_the_first_crl_of_a_limited_file_keeps_the_revocations_of_a_former_name(fleet):
     member = fleet.members[0]

@@ -466,6 +466,15 @@ def _load_crls(entries: Sequence[Entry]) -> list[x509.CertificateRevocationList]
     return [crl_sets.parse(entry.text.encode())[0] for entry in entries]
 
 
+def _list_serials(content: trust_contents.Content, ca_id: str) -> list[str]:
+    """Return the serial numbers in the CRLs of one CA key, which has several if they differ in name or scope."""
+    entries = [entry for entry in content.list_entries([ca_id]) if entry.ca_id == ca_id]
+    serials: set[str] = set()
+    for crl in _load_crls(entries):
+        serials.update(map(str, crl_sets.list_serials(crl)))
+    return sorted(serials)
+
+
 def _describe_former_entries(plans: Sequence[_Plan]) -> list[protocol.FormerEntry]:
     described: list[protocol.FormerEntry] = []
     for plan in plans:
@@ -473,6 +482,13 @@ def _describe_former_entries(plans: Sequence[_Plan]) -> list[protocol.FormerEntr
         for key in plan.file.keys if plan.content.former else ():
             own_ids.update(trusted_cas.read_issuer_identifier(x509_loading.load_certificate(der)) for der in key.ders)
         for entry in plan.content.former:
-            is_own = entry.ca_id in own_ids
-            described.append({"ca_id": entry.ca_id, "name": entry.name, "key_id": entry.key_id, "is_own": is_own})
+            former = protocol.FormerEntry(
+                ca_id=entry.ca_id,
+                name=entry.name,
+                key_id=entry.key_id,
+                is_own=entry.ca_id in own_ids,
+                file=plan.file.path,
+                serials=[] if entry.key_id else _list_serials(plan.content, entry.ca_id),
+            )
+            described.append(former)
     return described

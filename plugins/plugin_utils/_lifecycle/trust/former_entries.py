@@ -8,6 +8,9 @@ An entry stays while a valid certificate depends on it, also on a host that the 
 that the operator has removed from ``keyops_trusted_roots``, never stay. A root with the name of a listed CA may be that
 CA's lost key, so it stays. Unless its key was at that CA's location, that is a problem. The list names a CA by its
 certificate file, so a root that was in such a file has not been removed, whatever the item's key and name are now.
+
+A CRL that stays although it lacks a revocation is a problem too. Its key signs no other, and dropping it would also
+reject the valid certificates.
 """
 
 from __future__ import annotations
@@ -21,15 +24,20 @@ from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations import spellings
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
+from ....module_utils._base.playbook_names import APPLY
+from ....module_utils._base.remedies import offer
 from ....module_utils._pki.ca import trusted_cas
 from ....module_utils._protocol.key_services import FormerEntry, TrustRequest
 from ..._ansible.host_reply import explain_malformed_reply
 from ..._ansible.managed_host import ManagedHost
-from ..._state.ledger import known_roots, presence, standing
+from ..._state.ledger import certificate_standing, known_roots, presence, standing, unexpired_certificates
 from ..._state.ledger.ca_dependence import CaDependence, InstalledRoot, Need
+from ..._state.ledger.certificate_chains import Leaf
 from ..._state.ledger.entries import managed_keys
 from ..._state.ledger.presence import RunHosts
 from ..._state.vault.contract import Vault
+
+_FIELDS = {"ca_id": str, "name": str, "key_id": str, "is_own": bool, "file": str, "serials": list}
 
 
 @dataclass(frozen=True)
@@ -73,7 +81,9 @@ def select_kept(
         if not isinstance(entries, list):
             raise FormatError("they are not a list")
         for entry in entries:
-            canonical.check_fields(entry, {"ca_id": str, "name": str, "key_id": str, "is_own": bool}, "an entry")
+            canonical.check_fields(entry, _FIELDS, "an entry")
+            if not all(isinstance(serial, str) for serial in entry["serials"]):
+                raise FormatError("a serial number is not a string")
             if entry["key_id"]:
                 canonical.check_digest(entry["key_id"])
     still_listed = [entry for entry in entries if _was_in_listed_file(host.vault, entry, cas)]
@@ -110,6 +120,36 @@ def _explain_unknown_hosts(entry: FormerEntry, hosts: Collection[str]) -> Messag
         "Members keep that entry until it expires or those certificates do"
     )
     return Message("trust-entry-for-unknown-host", *presence.explain_unknown(hosts, consequence))
+
+
+def check_kept_crls(vault: Vault | None, entries: Sequence[FormerEntry], needed: Collection[str]) -> list[Message]:
+    """Return a problem for each kept CRL that lacks a noted revocation. ``select_kept`` has validated the entries."""
+    kept = {(entry["file"], entry["ca_id"]): entry for entry in entries if not entry["key_id"]}
+    crls = [entry for entry in kept.values() if entry["ca_id"] in needed]
+    if vault is None or not crls:
+        return []
+
+    revoked: dict[str, set[str]] = {}
+    for certificate in unexpired_certificates.parse_unexpired(certificate_standing.list_noted_as_revoked(vault)):
+        revoked.setdefault(Leaf(certificate.der).ca_id, set()).add(str(certificate.serial))
+
+    problems = []
+    for crl in crls:
+        missing = revoked.get(crl["ca_id"], set()).difference(crl["serials"])
+        if missing:
+            problems.append(_explain_missing_revocations(crl, missing))
+    return problems
+
+
+def _explain_missing_revocations(crl: FormerEntry, serials: Collection[str]) -> Message:
+    cause = escape_controls(
+        f"{crl['file']} keeps a CRL of {crl['name']} that its CA no longer reports. It lacks {len(serials)} "
+        f"revocation(s), such as that of the serial number {min(serials)}, so those certificates are still accepted"
+    )
+    replace = offer(f"run {APPLY.name} to replace the hosts' certificates from that key", "run", playbook="apply")
+    remedy = "Add the last CRL of that CA key and its certificate to keyops_crls. Otherwise " + replace
+    remedy += ", and replace any that people have. To reject them all now, remove the file, and run this again"
+    return Message("incomplete-kept-crl", cause, remedy, place=crl["file"])
 
 
 def list_removable_roots(host: ManagedHost, entries: Sequence[FormerEntry]) -> list[str]:

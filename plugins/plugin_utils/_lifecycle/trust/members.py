@@ -138,6 +138,8 @@ class Member:
             request["namesakes"] = kept.namesakes
             request["removable_roots"] = former_entries.list_removable_roots(self._host, reply.relay)
             messages.report(*kept.advice)
+            if self._is_last:
+                messages.report(*former_entries.check_kept_crls(self._host.vault, reply.relay, kept.needed))
             reply = self._host.connection.call(protocol.TRUST, request)
 
         verb = "would be" if self._host.check_mode else "was"

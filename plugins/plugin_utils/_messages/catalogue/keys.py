@@ -131,6 +131,13 @@ ENTRIES: tuple[Entry, ...] = (
         "Have those replaced, or delete the root from the file",
     ),
     Entry(
+        "incomplete-kept-crl",
+        Kind.PROBLEM,
+        "A `crl_file` keeps the CRL of a CA's lost key, and that CRL lacks a revocation, so the member accepts a "
+        "revoked certificate",
+        "Add that key's last CRL and its certificate to `keyops_crls`, or have the certificates below it replaced",
+    ),
+    Entry(
         "dropped-trust-entry",
         Kind.ADVICE,
         "A `ca_file` or `crl_file` loses an unexpired entry that the inventory no longer supplies. A copy of the file"

@@ -18,6 +18,7 @@ from simulation.checks.mesh_views import (
     is_reached,
     list_keys,
     read_crls,
+    read_loaded,
 )
 from simulation.checks.transition import Transition, require
 from simulation.hosts import Host
@@ -86,10 +87,23 @@ def check_revoked_peers_stay_rejected(step: Transition) -> Iterator[str]:
         if not is_revoked and step.ledger.told.stolen.isdisjoint(key.key_id for key in keys):
             continue
         for server in members:
-            if find_error(step, step.before, server, chain):
+            if find_error(step, step.before, server, chain) and not _has_missed_revocation(step, server, chain):
                 error = find_error(step, step.after, server, chain)
                 require(error, "mesh: revocation undone", f"{server.name} accepts {keys[0].name} again")
                 yield "mesh: a revoked chain stays rejected"
+
+
+def _has_missed_revocation(step: Transition, server: Host, chain: bytes) -> bool:
+    """Return whether only expired CRLs made a member reject a chain, whose CA key is lost, and the run says so."""
+    issuer = list_keys(step, chain)[1]
+    serial = x509.load_pem_x509_certificate(chain).serial_number
+    loaded = read_crls(read_loaded(step.before, server, "crl_file"))
+    has_expired = any(crl.next_update_utc <= step.world.clock.now() for crl in loaded)
+    is_lost = not any(copy.key is issuer for copy in step.after.copies)
+    path = server.items[MEMBER_KEY]["crl_file"]
+    reports = (f"{path} is not up to date: there is no CRL of", f"{path} keeps a CRL of")
+    is_named = any(report in step.outcome.message for report in reports)
+    return has_expired and serial not in _list_serials(loaded) and is_lost and is_named
 
 
 def check_crls_of_one_name_agree(step: Transition) -> Iterator[str]:
