@@ -77,15 +77,7 @@ def select_kept(
 
     Without a vault, only the member's own certificates are known.
     """
-    with explain_malformed_reply("its roots and CRLs"):
-        if not isinstance(entries, list):
-            raise FormatError("they are not a list")
-        for entry in entries:
-            canonical.check_fields(entry, _FIELDS, "an entry")
-            if not all(isinstance(serial, str) for serial in entry["serials"]):
-                raise FormatError("a serial number is not a string")
-            if entry["key_id"]:
-                canonical.check_digest(entry["key_id"])
+    _check_entries(entries)
     still_listed = [entry for entry in entries if _was_in_listed_file(host.vault, entry, cas)]
     entries = [entry for entry in entries if entry in still_listed or not _is_unlisted_root(host, request, entry)]
     if host.vault is None or not entries:
@@ -111,6 +103,18 @@ def select_kept(
         advice=[_explain_unknown_hosts(entry, need.unknown_hosts) for entry, need in needs if need.unknown_hosts],
         namesakes=[root["key_id"] for root in unlisted_roots if not _shares_origin(host.vault, request, root)],
     )
+
+
+def _check_entries(entries: Sequence[FormerEntry]) -> None:
+    with explain_malformed_reply("its roots and CRLs"):
+        if not isinstance(entries, list):
+            raise FormatError("they are not a list")
+        for entry in entries:
+            canonical.check_fields(entry, _FIELDS, "an entry")
+            if not all(isinstance(serial, str) for serial in entry["serials"]):
+                raise FormatError("a serial number is not a string")
+            if entry["key_id"]:
+                canonical.check_digest(entry["key_id"])
 
 
 def _explain_unknown_hosts(entry: FormerEntry, hosts: Collection[str]) -> Message:
