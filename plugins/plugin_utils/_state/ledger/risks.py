@@ -125,7 +125,8 @@ SHARED_KEY = Risk(
     "A removal still needs its own [reason](reference/keys.md#removing-a-key)",
 )
 OBSERVATION = Risk(
-    "A false or missing report or warning; a run that fails for work that does not exist",
+    "A false or missing report or warning; a run that fails for work that does not exist; a former root that stays in "
+    "a `ca_file`, with a warning",
     "It moves no key to another host",
 )
 CA_COPY = Risk(
