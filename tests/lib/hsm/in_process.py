@@ -9,11 +9,10 @@ from __future__ import annotations
 import contextlib
 import ctypes
 import mmap
-import os
 from collections.abc import Callable, Iterator, Mapping
-from unittest import mock
 
 import pkcs11
+import pytest
 
 #: Every argument of the functions below is an integer or a pointer, which have the same size on Linux.
 _WORD = ctypes.c_ulong
@@ -43,7 +42,10 @@ def fresh_library(path: str, environment: Mapping[str, str]) -> Iterator[None]:
 
     No session, login or cached object is left for the next block, which may have other tokens.
     """
-    with mock.patch.dict(os.environ, environment):
+    # Not mock.patch.dict, which rebuilds the whole environment while a thread of the TPM's library may read it.
+    with pytest.MonkeyPatch.context() as patch:
+        for name, value in environment.items():
+            patch.setenv(name, value)
         try:
             yield
         finally:
