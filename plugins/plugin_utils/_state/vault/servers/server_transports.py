@@ -155,11 +155,11 @@ class Transport:
             body = json.dumps(request.json).encode()
             headers["Content-Type"] = "application/json"
 
-        response = pool.urlopen(
-            request.method.upper(),
+        response = pool.request(
+            request.method,
             self._build_target(request),
-            body,
-            headers,
+            body=body,
+            headers=headers,
             retries=False,
             redirect=False,
             assert_same_host=False,
