@@ -22,6 +22,7 @@ environment.enter()  # first, because Ansible and the prerequisites read the env
 from harness import deprecations_plugin, prerequisites_plugin, soak, tiers_plugin
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import ssh
 
 
 def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
@@ -90,6 +91,16 @@ def _softhsm_without_tokens(tmp_path_factory: pytest.TempPathFactory) -> None:
     (directory / "tokens").mkdir()
     (directory / "softhsm2.conf").write_text(f"directories.tokendir = {directory}/tokens\nlog.level = ERROR\n")
     os.environ["SOFTHSM2_CONF"] = str(directory / "softhsm2.conf")
+
+
+@pytest.fixture(autouse=True, scope="session")
+def _no_other_accounts(tmp_path_factory: pytest.TempPathFactory) -> None:
+    """Hide the machine's accounts from an ordinary user, who would be warned of their unreadable authorized_keys."""
+    if os.geteuid() != 0:
+        accounts = tmp_path_factory.mktemp("accounts") / "passwd"
+        accounts.touch()
+        _default_accounts, *others = ssh.SshPaths.__init__.__defaults__
+        ssh.SshPaths.__init__.__defaults__ = (str(accounts), *others)
 
 
 @pytest.fixture(autouse=True, scope="module")
