@@ -337,7 +337,7 @@ NOTES_OF_STANDING = {
     r"departures\.read_states|decisions\.(read_holds|parse_hold)": set(),
     # Each of these answers has only some of the causes of a revocation.
     r"certificate_standing\.find_revoked_in_incidents": {"revocations", "tasks_issuer"},
-    r"certificate_standing\.list_noted_as_revoked": {"former_entries", "revocation_notes"},
+    r"certificate_standing\.list_noted_as_revoked": {"revocation_notes"},
     r"certificate_standing\.find_directly_revoked": {"host_retirement"},
     r"certificate_standing\.(find_from_revoked_cas|read_cas)": {"revoked_issuers"},
 }
@@ -409,7 +409,7 @@ PLAIN_READS = {
     "handover_notes.read": {"membership"},
     "issuer_notes.read": {"rotation", "issuer_kinds"},
     "issuer_notes.read_by_digest": {"_certificates"},
-    "managed_keys.find_undeclared": {"rotation", "trust"},
+    "managed_keys.find_undeclared": {"rotation"},
     # The status and the audit show the sightings.
     "observed_cas.read_all": {"status"},
     "observed_keys.read_all": {"audit", "provisioning", "status"},

@@ -15,7 +15,8 @@ from typing import Any, TypeVar
 from ...module_utils._pki.keys import pem
 from ...module_utils._protocol.revocation_notes import BANS_NEEDED, NOTES_NEEDED, Notes
 from .._ansible import run_notes
-from .._state.ledger import certificate_standing, standing
+from .._state.ledger import certificate_standing, standing, unexpired_certificates
+from .._state.ledger.certificate_chains import Leaf
 from .._state.ledger.entries import observed_cas
 from .._state.vault.contract import Vault
 from .._state.vault.open import EmptyVault
@@ -27,6 +28,14 @@ OutcomeT = TypeVar("OutcomeT")
 def compute_digest(vault: Vault | None) -> str:
     """Return the digest by which a CA recognizes the notes that it has compared already, or "" without any."""
     return "" if vault is None else certificate_standing.compute_revocations_digest(vault)
+
+
+def index_revoked_serials(vault: Vault) -> dict[str, set[str]]:
+    """Return, by the identifier of a CA's key, the serial numbers that its CRL must list according to the notes."""
+    serials: dict[str, set[str]] = {}
+    for certificate in unexpired_certificates.parse_unexpired(certificate_standing.list_noted_as_revoked(vault)):
+        serials.setdefault(Leaf(certificate.der).ca_id, set()).add(str(certificate.serial))
+    return serials
 
 
 def call_ca(

@@ -22,7 +22,6 @@ from ....module_utils._base.errors import FormatError
 from ....module_utils._base.formats import canonical
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations import spellings
-from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import offer
@@ -30,10 +29,9 @@ from ....module_utils._pki.ca import trusted_cas
 from ....module_utils._protocol.key_services import FormerEntry, TrustRequest
 from ..._ansible.host_reply import explain_malformed_reply
 from ..._ansible.managed_host import ManagedHost
-from ..._state.ledger import certificate_standing, known_roots, presence, standing, unexpired_certificates
+from ..._certificates import revocation_notes
+from ..._state.ledger import known_roots, presence, standing
 from ..._state.ledger.ca_dependence import CaDependence, InstalledRoot, Need
-from ..._state.ledger.certificate_chains import Leaf
-from ..._state.ledger.entries import managed_keys
 from ..._state.ledger.presence import RunHosts
 from ..._state.vault.contract import Vault
 
@@ -133,10 +131,7 @@ def check_kept_crls(vault: Vault | None, entries: Sequence[FormerEntry], needed:
     if vault is None or not crls:
         return []
 
-    revoked: dict[str, set[str]] = {}
-    for certificate in unexpired_certificates.parse_unexpired(certificate_standing.list_noted_as_revoked(vault)):
-        revoked.setdefault(Leaf(certificate.der).ca_id, set()).add(str(certificate.serial))
-
+    revoked = revocation_notes.index_revoked_serials(vault)
     problems = []
     for crl in crls:
         missing = revoked.get(crl["ca_id"], set()).difference(crl["serials"])
@@ -170,13 +165,11 @@ def _was_in_listed_file(vault: Vault | None, entry: FormerEntry, cas: Sequence[D
     """Return whether an entry is a root whose key had the certificate file that the list still names."""
     if vault is None or not entry["key_id"]:
         return False
-    for origin in known_roots.list_origins(vault, [entry["key_id"]]):
-        listed = [ca for ca in cas if ca.root_names and ca.host == origin.host]
-        for key, path in managed_keys.find_undeclared(vault, origin.host, declared=()).items():
-            is_origin = KeyLocation.parse(key).identity_in_use == origin.location
-            if is_origin and any(path in ca.certificates for ca in listed):
-                return True
-    return False
+    listed: set[known_roots.Place] = set()
+    for ca in cas:
+        if ca.root_names:
+            listed.update(known_roots.Place(ca.host, path) for path in ca.certificates)
+    return not listed.isdisjoint(known_roots.list_certificate_files(vault, entry["key_id"]))
 
 
 def _is_unlisted_namesake(root: FormerEntry, installed: Iterable[InstalledRoot], cas: Sequence[DeclaredCa]) -> bool:

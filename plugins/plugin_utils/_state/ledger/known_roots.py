@@ -19,7 +19,7 @@ from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._pki.keys import root_certificates
 from ..vault.contract import Vault
 from . import ca_notes, signing_register, standing
-from .entries import key_notes, observed_keys
+from .entries import key_notes, managed_keys, observed_keys
 from .entries.key_notes import KnownCertificate, Replacement
 from .signing_register import SigningKey
 
@@ -77,6 +77,16 @@ def list_origins(vault: Vault, key_ids: Collection[str]) -> set[Place]:
     places = [Place(entry.host, entry.place) for entry in signing_register.read_proven(vault, key_ids)]
     places += [Place(note.host, note.location) for note in key_notes.read_replacements(vault, key_ids)]
     return {Place(place.host, KeyLocation.parse(place.location).identity_in_use) for place in places}
+
+
+def list_certificate_files(vault: Vault, key_id: str) -> set[Place]:
+    """Return the certificate files that items have named for the locations from which a key originates."""
+    files = set()
+    for origin in list_origins(vault, [key_id]):
+        for key, path in managed_keys.find_undeclared(vault, origin.host, declared=()).items():
+            if KeyLocation.parse(key).identity_in_use == origin.location:
+                files.add(Place(origin.host, path))
+    return files
 
 
 def _read_root_subject(der: bytes) -> x509.Name | None:
