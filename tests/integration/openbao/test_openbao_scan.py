@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import http.client
 import secrets
 from types import SimpleNamespace
 
@@ -147,6 +148,23 @@ def test_a_prefix_that_may_not_be_scanned_is_asked_as_usual(cluster, site):
 
 def test_a_reply_above_the_limit_is_no_outage(site, monkeypatch):
     monkeypatch.setattr(server_connection, "_MAX_RESPONSE_BYTES", 2_000)  # three objects fit, but not all records
+
+    answers = ask_with_scan(site)
+
+    assert "metadata/records/a/1" in site.requests and "metadata/sealed/1" not in site.requests
+    assert answers == ask_without_scan(site)
+
+
+def test_a_scan_that_the_server_drops_is_no_outage(site, monkeypatch):
+    """OpenBao 2.7.2 panics and closes the connection if another run writes an object during a scan."""
+    begin = http.client.HTTPResponse.begin
+
+    def drop_the_scan_of_records(response):
+        if site.requests[-1:] == ["detailed-metadata/records/"]:
+            raise http.client.RemoteDisconnected("Remote end closed connection without response")
+        begin(response)
+
+    monkeypatch.setattr(http.client.HTTPResponse, "begin", drop_the_scan_of_records)
 
     answers = ask_with_scan(site)
 

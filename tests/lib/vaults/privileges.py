@@ -207,12 +207,17 @@ class PermissionTester:
             own = f"{prefix}{login.name}"
             return self.verb(login, VERBS[letter], prefix, prefix + existing, own)
 
+        # OpenBao 2.7.2 panics and closes the connection if an object appears during a scan. So the writes wait.
+        scans = [(prefix, letter) for prefix, letter in attempts if VERBS[letter] == "scan"]
+        others = [(prefix, letter) for prefix, letter in attempts if VERBS[letter] != "scan"]
+        allowed: dict[tuple[str, str], bool] = {}
         with ThreadPoolExecutor(3) as pool:
-            results = list(pool.map(is_allowed, attempts))
+            for batch in (scans, others):
+                allowed.update(zip(batch, pool.map(is_allowed, batch)))
 
         cells = {prefix: "" for prefix, _letter in attempts}
-        for (prefix, letter), allowed in zip(attempts, results):
-            if allowed:
+        for prefix, letter in attempts:
+            if allowed[prefix, letter]:
                 cells[prefix] += letter
         return cells
 
