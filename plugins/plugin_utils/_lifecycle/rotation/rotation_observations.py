@@ -138,13 +138,19 @@ def _apply_inspection(state: RotationState, key: str, observed: ObservedKey) -> 
 
     requests = state.progress.requests
     is_renewed = state.progress.of(key).outcome == "renewed" and key in requests.served
-    if key in requests.announced or is_renewed:
+    if is_renewed or (key in requests.announced and not _is_announced_again(state, key)):
         observed.is_pending = True
     elif key in state.service_rows:
         row = state.service_rows[key]
         observed.is_pending = bool(row["pending"] or row["error"])
     elif not observed.has_services:
         observed.is_pending = state.inspections.rows[key]["state"] == "switched"
+
+
+def _is_announced_again(state: RotationState, key: str) -> bool:
+    """Return whether an earlier run has announced this same key. Every run repeats that while a service is stopped."""
+    row = state.service_rows.get(key)
+    return row is not None and row["is_announced"] and row["key_id"] == state.inspections.rows[key]["key_id"]
 
 
 def _find_replaced_key(row: CheckedRow) -> str:
