@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import functools
 import os
+import sys
 from collections.abc import Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass
@@ -22,6 +23,7 @@ from typing import Any
 
 from ..._base.errors import FileError, MissingLibrary, TokenAmbiguous, TokenError, TokenLibraryError, TokenMissing
 from ..._base.fs import safe_files
+from ..._base.remedies import offer
 from . import calls, deviations
 
 # Most hosts have no tokens, so python-pkcs11 is required only when a token is used.
@@ -128,7 +130,7 @@ def load(path: str) -> Any:
     """Load and initialize the PKCS#11 library at ``path``.
 
     Raises:
-        MissingLibrary: python-pkcs11 is not installed.
+        MissingLibrary: python-pkcs11 is not installed, or was built for another Python.
         TokenLibraryError: There is no such library, or it fails to initialize.
     """
     if pkcs11 is None:
@@ -140,6 +142,8 @@ def load(path: str) -> Any:
         if parameters and "softokn" in path:
             return _load_nss(path, parameters)
         return pkcs11.lib(path)
+    except ImportError as error:  # python-pkcs11 imports its compiled part only now
+        raise _explain_foreign_build() from error
     except PKCS11Error as error:
         if _LOAD_FAILURE in str(error) and _MISSING_DEPENDENCY not in str(error):
             raise TokenLibraryError(
@@ -149,6 +153,16 @@ def load(path: str) -> Any:
             f"uri: the PKCS#11 library {path} failed to initialise ({get_error_name(error)}); check the environment "
             "variables and services that it needs (docs/reference/token-devices.md)"
         ) from error
+
+
+def _explain_foreign_build() -> MissingLibrary:
+    """Return the error that this Python cannot import the compiled part of python-pkcs11."""
+    cause = f"python-pkcs11 in {os.path.dirname(pkcs11.__file__)} was built for another Python"
+    remedy = (
+        "Set ansible_python_interpreter to that Python, or install the library again with: "
+        f"{sys.executable} -m pip install --force-reinstall python-pkcs11"
+    )
+    return MissingLibrary(cause, offer(remedy, "correct"))
 
 
 def unload(path: str) -> None:

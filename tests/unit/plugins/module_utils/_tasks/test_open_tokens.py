@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import sys
 from dataclasses import replace
 from types import SimpleNamespace
 
@@ -107,6 +108,15 @@ def test_a_missing_python_library_is_reported_as_such(monkeypatch):
         OpenTokens([asked("token=ops;object=a")], None),
     ):
         pass
+
+
+def test_a_python_library_whose_compiled_part_does_not_load_is_reported_as_such(monkeypatch, tmp_path):
+    monkeypatch.delattr(library.pkcs11, "_pkcs11", raising=False)
+    monkeypatch.setitem(sys.modules, "pkcs11._pkcs11", None)
+    (tmp_path / "hsm.so").touch()
+    with pytest.raises(errors.MissingLibrary, match="built for another Python") as raised:
+        library.load(str(tmp_path / "hsm.so"))
+    assert "pip install --force-reinstall python-pkcs11" in raised.value.remedy.text
 
 
 def half(kind, label, object_id):
