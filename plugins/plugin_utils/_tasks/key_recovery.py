@@ -523,7 +523,7 @@ def explain_missing_approvals(
     except HostFailed as error:
         if error.result.get("error_class") != QuorumNotReached.__name__:
             raise
-        message = str(error).replace(COLLECT_REPLIES, f"{COLLECT_REPLIES}. {_locate_replies(task, request_id)}", 1)
+        message = str(error).replace(COLLECT_REPLIES, _explain_collection(task, request_id), 1)
         if problems:
             details = "; ".join(problem.format() for problem in problems)
             damage = f"{len(problems)} approval file(s) cannot be used: {details}"
@@ -532,13 +532,15 @@ def explain_missing_approvals(
         raise HostFailed({**error.result, "msg": message, "remedies": steps}) from None
 
 
-def _locate_replies(task: ControllerTask[_OptionsT], request_id: str) -> str:
-    """Return a sentence on how the agents' answers reach this task."""
+def _explain_collection(task: ControllerTask[_OptionsT], request_id: str) -> str:
+    """Return the advice to get more approvals, with how the agents' answers reach this task."""
     if task.params["letters"]:
-        directory = RequestLetters.open(task.vault, request_id, task.params["letters_dir"], check_mode=False).directory
-        if directory:
-            return f"Save the replies in {directory}/inbox"
-    return "Replies in files are stored by the playbook agents"
+        letters = RequestLetters.open(task.vault, request_id, task.params["letters_dir"], check_mode=False)
+        if letters.list_misplaced_replies():
+            return f"Move the replies from {letters.directory}/outbox to {letters.directory}/inbox, and run this again"
+        if letters.directory:
+            return f"{COLLECT_REPLIES}. Save the replies in {letters.directory}/inbox"
+    return f"{COLLECT_REPLIES}. Replies in files are stored by the playbook agents"
 
 
 def _build_items(task: ControllerTask[protocol.Options], request_id: str) -> list[protocol.KeyItem]:

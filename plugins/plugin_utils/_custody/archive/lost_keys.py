@@ -40,7 +40,7 @@ from ..._state.vault.contract import Vault
 
 _REPLACEMENT = "'lost: replace' in keyops_keys generates a new key"
 _FINISH_IN_THIS_PLAY = (
-    "When the agents have approved the request below, run this play with -e keyops_apply_recover=true. "
+    "Make the request below, have the agents approve it, and then run this play with -e keyops_apply_recover=true. "
 )
 _GIVE_PIN = (
     "If only this play has the token's PIN, replace keyops_request_places in that request with -e @FILE, where FILE "

@@ -150,9 +150,15 @@ class RequestLetters:
         except (FileError, VaultError, OSError) as error:
             problems = [f"the replies were not stored: {error}"]
 
-        for path in sorted(Path(self.directory, "outbox").glob("*-approve-*.reply*.txt")):
+        for path in self.list_misplaced_replies():
             problems.append(f"{path} is a reply. Move it to {self.directory}/inbox")
         return [escape_controls(problem) for problem in problems]
+
+    def list_misplaced_replies(self) -> list[Path]:
+        """Return the approvals in the outbox, where ``keyops-agent`` writes a reply to a letter that is still there."""
+        if not self.directory:
+            return []
+        return sorted(Path(self.directory, "outbox").glob("*-approve-*.reply*.txt"))
 
     def _store_inbox(self, log: TaskLog, inbox: str) -> list[str]:
         rejected: dict[str, str] = {}

@@ -58,6 +58,20 @@ def test_too_few_replies_are_stored_and_the_error_names_the_inbox(recovery):
     assert recovery.read_approvals() and not list(recovery.post.inbox.iterdir())
 
 
+def test_the_remedy_for_replies_in_the_outbox_is_to_move_them(recovery):
+    inbox, outbox = recovery.post.inbox, recovery.post.outbox
+    recovery.answer("anna")
+    recovery.answer("ben")
+    misplaced = [reply.rename(outbox / reply.name) for reply in sorted(inbox.iterdir())]
+
+    recovery.fail(f"Remedy: Move the replies from {outbox} to {inbox}, and run this again. ")
+
+    for reply in misplaced:
+        reply.rename(inbox / reply.name)
+    key_id = recovery.firm.key_ids["mail1"]
+    assert recovery.firm.scene.recover(recovery.host, recovery.request_id, key_id, letters=True)["changed"]
+
+
 def test_the_earlier_approval_of_an_agent_who_declines_is_not_stored(recovery, monkeypatch):
     recovery.answer("anna")
     later = times.now() + datetime.timedelta(minutes=1)
