@@ -41,7 +41,7 @@ help:
 	@$(help_lines) | grep -v $(foreach target,$(first_targets),-e '^  make $(target)\s') | sort | expand -t 37
 
 .PHONY: test
-test: setup ## Lint, check types, and run the quick tests and one Molecule scenario; no root (3 to 10 minutes)
+test: setup ## Lint, check types, and run the quick tests and one Molecule scenario; no root (3 to 11 minutes)
 	@$(run_stages) --interval 15 $(quick_stages)
 	@echo "Next, for the slower tests and real components (as root, it installs system packages): make test-system"
 
