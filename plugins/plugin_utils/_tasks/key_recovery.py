@@ -537,7 +537,10 @@ def _explain_collection(task: ControllerTask[_OptionsT], request_id: str) -> str
     if task.params["letters"]:
         letters = RequestLetters.open(task.vault, request_id, task.params["letters_dir"], check_mode=False)
         if letters.list_misplaced_replies():
-            return f"Move the replies from {letters.directory}/outbox to {letters.directory}/inbox, and run this again"
+            return (
+                f"Move the replies from {letters.directory}/outbox to {letters.directory}/inbox, and run this again. "
+                "If they are too few, collect replies from more agents"
+            )
         if letters.directory:
             return f"{COLLECT_REPLIES}. Save the replies in {letters.directory}/inbox"
     return f"{COLLECT_REPLIES}. Replies in files are stored by the playbook agents"

@@ -64,7 +64,7 @@ def test_the_remedy_for_replies_in_the_outbox_is_to_move_them(recovery):
     recovery.answer("ben")
     misplaced = [reply.rename(outbox / reply.name) for reply in sorted(inbox.iterdir())]
 
-    recovery.fail(f"Remedy: Move the replies from {outbox} to {inbox}, and run this again. ")
+    recovery.fail(f"Remedy: Move the replies from {outbox} to {inbox}, and run this again. If they are too few, ")
 
     for reply in misplaced:
         reply.rename(inbox / reply.name)
