@@ -4,7 +4,7 @@
 ---
 namespace: keyops
 name: lifecycle
-version: 1.7.0
+version: 2.0.0
 readme: README.md
 authors:
   - keyops.lifecycle maintainers
