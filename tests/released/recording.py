@@ -12,13 +12,15 @@ from __future__ import annotations
 
 import json
 import os
+from collections.abc import Sequence
 from pathlib import Path
 
+from agents import command
 from hsm import token_scene
 from issuers import authorities
 from plays import story
 from simulation.player import playbooks
-from simulation.player.runs import Run, Site
+from simulation.player.runs import Outcome, Run, Site
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 
@@ -85,11 +87,20 @@ class Fleet:
         self.hosts[host.name].setdefault("keyops_keys", []).append(item)
         return item
 
-    def play(self, playbook: str, limit: str | None = None, succeeds: bool = True, **variables: object) -> None:
+    def play(self, playbook: str, limit: str | None = None, succeeds: bool = True, **variables: object) -> Outcome:
         inventory = self.directory / "inventory.json"
-        site = Site(inventory, self.shared, self.hosts, token_environments=self.token_environments)
+        site = Site(
+            inventory, self.shared, self.hosts, token_environments=self.token_environments, records_groups=False
+        )
         outcome = playbooks.play(site, Run(playbook, variables, limit))
         assert outcome.succeeded == succeeds, outcome.message or outcome.screen
+        return outcome
+
+    def answer_letter(self, agent: story.Agent, *options: str, typed: Sequence[str] = ()) -> None:
+        """Let an agent answer their only letter with keyops-agent, and put the reply into the inbox."""
+        letters = self.scene.vault_path.parent / "letters"
+        (letter,) = letters.glob(f"outbox/{agent.name}-*.letter.txt")
+        command.run("answer", letter, "--dir", agent.folder, "--output", letters / "inbox", *options, typed=typed)
 
     def approve(self, request_id: str, owner: str) -> None:
         for agent in self.scene.agents:

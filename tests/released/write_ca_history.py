@@ -18,8 +18,10 @@ def start_with_trust_files(name: str) -> Hierarchy:
     fleet = Hierarchy(name)
     (item,) = fleet.hosts["web1"]["keyops_keys"]
     item.update(ca_file=str(fleet.directory / "web1/roots.pem"), crl_file=str(fleet.directory / "web1/crls.pem"))
-    shutil.copy(fleet.ca.certificate, item["ca_file"])
-    fleet.shared["keyops_trusted_roots"] = [{"host": "ca1", "certificate": fleet.root["certificate"]}]
+    root = {"host": "ca1", "certificate": fleet.root["certificate"]}
+    fleet.shared["keyops_trusted_roots"] = [root, str(fleet.ca.certificate)]
+    fleet.play("provision")
+    fleet.shared["keyops_trusted_roots"] = [root]
     fleet.play("provision")
     shutil.copy(item["certificate"], fleet.directory / "first.pem")
     return fleet

@@ -53,7 +53,7 @@ def write_lost_records() -> None:
     fleet.play("compromise", keyops_departed_owner="alice@example.com", keyops_reason="resigned")
     shutil.rmtree(fleet.ca.folder / "ca-records")
     fleet.add_key(host, "valid", "authentication")
-    fleet.play("provision")
+    assert "forgotten-revocation" in fleet.play("provision", succeeds=False).message
     fleet.finish()
 
 

@@ -13,7 +13,6 @@ from unittest import mock
 
 from click.testing import CliRunner
 from issuers import authorities
-from issuers.openssl_ca import OpensslCa
 from plays import story
 from recording import Fleet
 from write_people import Station
@@ -89,8 +88,7 @@ def write_joint_letters() -> None:
 def write_abandoned_key() -> None:
     """Change the signing key's entry while a CA holds the requests 1 and 2. It then approves all three."""
     station = Station("changed-entry")
-    ca = OpensslCa(station.directory / "queueing-ca", has_queue=True)
-    station.shared["keyops_issuer"] = ca.issuer
+    ca = station.use_queueing_ca()
     station.play("people")
     station.hosts["station"]["keyops_people_keys"][1]["subject"] = {"O": "Example"}
     station.play("people")
@@ -121,7 +119,7 @@ def write_forgotten_keys() -> None:
     station.supply()
     station.scene.vault_path.write_bytes(backup)
     station.play("merge", keyops_accept_rollback="disk failure")
-    station.play("people")
+    assert "delivered-keys-not-in-vault" in station.play("people", succeeds=False).message
     station.finish()
 
 
@@ -129,7 +127,8 @@ def write_former_ca() -> None:
     station = Station("former-ca")
     station.supply()
     ca = authorities.authority(station.directory / "next-ca", days=3650)
-    station.shared["keyops_issuer"] = {"authority": {"key": str(ca.key), "certificate": str(ca.certificate)}}
+    authority = {"key": str(ca.key), "certificate": str(ca.certificate), "crl_url": False}
+    station.shared["keyops_issuer"] = {"authority": authority}
     station.play("people")
     station.finish()
 

@@ -14,8 +14,10 @@ from unittest import mock
 from issuers.openssl_ca import OpensslCa
 from plays import story
 from recording import Fleet
+from simulation.staff import accept_unrevocable
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FileError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.people import packing, releases
 
 
@@ -24,6 +26,7 @@ class Station(Fleet):
 
     def __init__(self, name: str) -> None:
         super().__init__(f"person-{name}")
+        self.issuer["authority"]["crl_url"] = False
         self.row = {"id": "anna", "name": "Anna Berg", "email": "berg@example.com"}
         self.taken = self.directory / "taken"
         self.taken.mkdir()
@@ -35,6 +38,12 @@ class Station(Fleet):
         self.add_host(
             "station", keyops_people=[self.row], keyops_people_keys=keys, keyops_people_passwords_to=str(help_desk)
         )
+
+    def use_queueing_ca(self) -> OpensslCa:
+        """Change the issuer to a CA that holds each request, and accept that its certificates name no CRL."""
+        ca = OpensslCa(self.directory / "queueing-ca", has_queue=True)
+        self.shared.update(keyops_issuer=ca.issuer, keyops_audit_accepted=accept_unrevocable(times.now()))
+        return ca
 
     def supply(self) -> None:
         """Deliver each person's file, take it, and let a run notice that."""
@@ -134,11 +143,23 @@ def write_departures() -> None:
     station.finish()
 
 
+def write_departure_with_open_step() -> None:
+    """Record the departure of a person who owns a server's key, which the departure spares."""
+    station = Station("open-step")
+    server = station.add_host("web1")
+    item = station.add_key(server, "www", "authentication", key_owner="anna", verify=False)
+    item["request"].update(subject_alt_name=["DNS:www.example.com"], extended_key_usage=["serverAuth"])
+    station.play("apply", limit="web1")
+    station.supply()
+    station.row["left"] = "2020-01-31"
+    assert "departure-needs-manual-step" in station.play("people", succeeds=False).message
+    station.finish()
+
+
 def write_held_requests() -> None:
     """Leave the requests 1 and 2 at a CA, which then approves them."""
     station = Station("held")
-    ca = OpensslCa(station.directory / "queueing-ca", has_queue=True)
-    station.shared["keyops_issuer"] = ca.issuer
+    ca = station.use_queueing_ca()
     station.play("people")
     ca.approve("1")
     ca.approve("2")
@@ -153,6 +174,7 @@ def main() -> None:
     write_orders()
     write_pending_revocations()
     write_departures()
+    write_departure_with_open_step()
     write_held_requests()
 
 

@@ -27,7 +27,7 @@ class RestoredFleet(Fleet):
     def __init__(self, name: str) -> None:
         super().__init__(name)
         host = self.add_host("web1")
-        items = [self.add_key(host, key, "authentication") for key in ("first", "second")]
+        items = [self.add_key(host, key, "authentication", verify=False) for key in ("first", "second")]
         self.play("provision")
         self.banned = [outside.key_id(Path(item["key"])) for item in items]
         backup = self.scene.vault_path.read_bytes()

@@ -9,9 +9,9 @@ from __future__ import annotations
 from hsm import token_scene
 from plays import story
 from recording import start_scenario, write_facts
+from rotation.successors import list_successors
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
-from ansible_collections.keyops.lifecycle.plugins.filter.successor_keys import successor_keys
 
 
 def provision(scene: story.Scene, host: story.Machine, items: list[dict]) -> list[str]:
@@ -35,7 +35,7 @@ def main() -> None:
 
     rotated = key_options(items, "key_rotation")
     plan = host.run("key_rotation_info", keys=rotated, key_ids=old_ids)["results"]
-    new_ids = provision(scene, host, successor_keys(items, plan, rotated))
+    new_ids = provision(scene, host, list_successors(items, plan, rotated))
     host.run("key_rotation", keys=key_options([tls], "key_rotation"))
 
     labels = ("mail", "tls")

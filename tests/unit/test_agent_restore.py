@@ -20,7 +20,7 @@ from plays.local_play import CHECKOUT
 from keyops_agent import cli, directory, moved_paths
 
 RELEASES = sorted((CHECKOUT / "tests/released").glob("*.tar.xz"))
-NEWEST = CHECKOUT / "tests/released/11b9bc5.tar.xz"
+NEWEST = CHECKOUT / "tests/released/4d115f0.tar.xz"
 NAME = "agent-1"
 PASSPHRASE = f"public passphrase of {NAME}"
 

@@ -58,12 +58,12 @@ def _state(release: str, tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def read_documents(directory: Path) -> Iterator[bytes]:
-    """Yield JSON files, joint letters and vault objects, but not a vault's specification, which names every format."""
+    """Yield JSON files, letters and vault objects, but not a vault's specification, which names every format."""
     for path in directory.rglob("*.json"):
         yield path.read_bytes()
     for path in directory.rglob("*.jsonl"):
         yield from path.read_bytes().splitlines()
-    for path in directory.glob("*/vault/letters/joint/*.letter.txt"):
+    for path in directory.glob("*/vault/letters/*/*.letter.txt"):
         yield armour.join_parts(armour.read_parts(armour.LETTER, str(path))).header
     for path in directory.rglob("*.db"):
         with contextlib.closing(sqlite3.connect(path)) as database:

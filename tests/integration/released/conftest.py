@@ -16,12 +16,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats imp
 
 from . import stations
 from .private_mount import ROOT, mount_at_root
-from .recordings import ARCHIVES, Load, Recording
+from .recordings import ARCHIVES, RELEASES_SINCE_2_0, Load, Recording
 
 
 @pytest.fixture(name="scenarios", scope="session", params=list(ARCHIVES))
 def _scenarios(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    directory = tmp_path_factory.mktemp("scenarios")
+    """Unpack a release's scenarios into a directory that is named after its commit."""
+    directory = tmp_path_factory.mktemp("scenarios") / request.param
+    directory.mkdir()
     subprocess.run(["tar", "--extract", "--file", ARCHIVES[request.param], "--directory", directory], check=True)
     return directory
 
@@ -32,11 +34,11 @@ def _load(scenarios: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> I
 
     def load(name: str) -> Recording:
         subprocess.run(["cp", "--archive", scenarios / name, tmp_path], check=True)
-        recording = Recording(ROOT / name)
+        recording = Recording(ROOT / name, scenarios.name)
         monkeypatch.setattr(times, "now", lambda: recording.now)
         monkeypatch.setenv("XDG_STATE_HOME", str(recording.directory / "controller-state"))
         monkeypatch.delenv("KEYOPS_ID_FILE", raising=False)
-        if name.startswith("person-"):
+        if name.startswith("person-") and recording.release not in RELEASES_SINCE_2_0:
             stations.state_missing_crls(recording)
         return recording
 

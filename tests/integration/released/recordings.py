@@ -8,10 +8,12 @@ from __future__ import annotations
 
 import datetime
 import json
+import re
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 from hsm import tokens
 from hsm.token_host import TokenHost
 from issuers import authorities
@@ -20,6 +22,7 @@ from simulation.player import playbooks
 from simulation.player.runs import Outcome, Run, Site
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.contract import Vault
+from keyops_agent import cli
 
 _SUBJECTS = Path(__file__).parents[2] / "released/subjects"
 #: By commit.
@@ -38,26 +41,34 @@ SINCE_1_5 = pytest.mark.parametrize("scenarios", _RELEASES_SINCE_1_5, indirect=T
 _RELEASES_SINCE_1_6 = sorted(set(_RELEASES_SINCE_1_5) - {"19c5962"})
 #: Marks the tests of subjects that 1.5.0 did not have.
 SINCE_1_6 = pytest.mark.parametrize("scenarios", _RELEASES_SINCE_1_6, indirect=True)
+_RELEASES_SINCE_1_7 = sorted(set(_RELEASES_SINCE_1_6) - {"d16da9f"})
 #: Marks the tests of subjects that 1.6.0 did not have.
-SINCE_1_7 = pytest.mark.parametrize("scenarios", sorted(set(_RELEASES_SINCE_1_6) - {"d16da9f"}), indirect=True)
+SINCE_1_7 = pytest.mark.parametrize("scenarios", _RELEASES_SINCE_1_7, indirect=True)
+RELEASES_SINCE_2_0 = sorted(set(_RELEASES_SINCE_1_7) - {"11b9bc5"})
+#: Marks the tests of subjects that 1.7.0 did not have.
+SINCE_2_0 = pytest.mark.parametrize("scenarios", RELEASES_SINCE_2_0, indirect=True)
 #: Marks the tests of subjects that no release after 1.7.0 has.
 ONLY_1_7 = pytest.mark.parametrize("scenarios", ["11b9bc5"], indirect=True)
 #: An object's ID on the token is a prefix of its key ID.
 ID_DIGITS = 40
+#: A code that one person reads to another.
+CODE = re.compile(r"[0-9]{6}(?:[ -][0-9]{6}){7}")
 
 
 class Recording:
     """A test's own copy of a scenario.
 
     Attributes:
+        release: The commit of the release that wrote it.
         facts: What the writer noted for the tests, such as the inventory and key IDs.
         now: The time on the collection's clock, which starts just after the scenario was written.
         token_environments: By the name of each host that has a token, the variables with which SoftHSM finds it.
         unreachable: The names of the hosts that do not answer.
     """
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, release: str) -> None:
         self.directory = directory
+        self.release = release
         self.facts = json.loads((directory / "facts.json").read_text())
         self.now = datetime.datetime.fromisoformat(self.facts["written"]) + datetime.timedelta(minutes=1)
         agents = [story.Agent(path.name, path) for path in sorted(directory.glob("agents/*/"))]
@@ -111,6 +122,16 @@ class Recording:
     def approve(self, request_id: str, owner: str, **options: object) -> None:
         for agent in self.scene.agents:
             agent.approve(self.scene.vault_path, request_id, owner, **options)
+
+    def answer_letter(self, name: str, *typed: str) -> str:
+        """Let an agent answer their only letter with keyops-agent into the inbox, and return the command's output."""
+        letters = self.scene.vault_path.parent / "letters"
+        (letter,) = letters.glob(f"outbox/{name}-*.letter.txt")
+        command = ["answer", letter, "--dir", self.directory / "agents" / name, "--output", letters / "inbox"]
+        answers = "".join(f"{line}\n" for line in typed)
+        result = CliRunner().invoke(cli.main, list(map(str, command)), answers, catch_exceptions=False)
+        assert result.exit_code == 0, result.output
+        return result.output
 
     def recover(self, key_id: str, owner: str, **approval_options: object) -> Path:
         """Recover a key with a new request to the host ``rescue``, and return its file."""

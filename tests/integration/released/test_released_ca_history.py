@@ -9,9 +9,9 @@ from __future__ import annotations
 import pytest
 from issuers import authorities
 
-from .recordings import SINCE_1_4, Load, Recording
+from .recordings import SINCE_1_4, SINCE_2_0, Load, Recording
 
-pytestmark = [SINCE_1_4, pytest.mark.parametrize("scenario", ["renamed-ca", "rekeyed-ca"])]
+EACH_SCENARIO = pytest.mark.parametrize("scenario", ["renamed-ca", "rekeyed-ca"])
 
 
 def verify_as_member(old: Recording, relative_path: str) -> str:
@@ -22,6 +22,8 @@ def verify_as_member(old: Recording, relative_path: str) -> str:
     return authorities.verify_with_openssl(old.directory / "web1/roots.pem", chain.read_text(), *options)
 
 
+@SINCE_1_4
+@EACH_SCENARIO
 def test_an_earlier_certificate_stays_valid(load: Load, scenario: str) -> None:
     old = load(scenario)
     old.advance_clock(days=16)
@@ -30,6 +32,8 @@ def test_an_earlier_certificate_stays_valid(load: Load, scenario: str) -> None:
     assert "OK" in verify_as_member(old, "web1/www.pem")
 
 
+@SINCE_1_4
+@EACH_SCENARIO
 def test_an_earlier_certificate_can_be_revoked(load: Load, scenario: str) -> None:
     old = load(scenario)
     for item in old.facts["hosts"]["web1"]["keyops_keys"]:
@@ -37,3 +41,13 @@ def test_an_earlier_certificate_can_be_revoked(load: Load, scenario: str) -> Non
     old.play("compromise", keyops_compromised_certificate=str(old.directory / "first.pem"), keyops_reason="stolen")
     assert "certificate revoked" in verify_as_member(old, "first.pem")
     assert "OK" in verify_as_member(old, "web1/www.pem")
+
+
+@SINCE_2_0
+def test_a_root_that_a_run_has_supplied_is_dropped_unasked(load: Load) -> None:
+    old = load("renamed-ca")
+    roots = old.directory / "web1/roots.pem"
+    listed = roots.read_text()
+    roots.write_text(listed + (old.directory / "ca/ca.pem").read_text())  # as from a backup
+    old.play("apply")
+    assert roots.read_text() == listed

@@ -10,7 +10,7 @@ from faults import outside
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import standing
 
-from .recordings import Load
+from .recordings import SINCE_2_0, Load
 
 ALICE = "alice@example.com"
 
@@ -41,3 +41,17 @@ def test_the_recorded_owner_selects_a_key_that_is_no_longer_declared(load: Load)
     old.facts["hosts"]["desk1"]["keyops_keys"] = []
     old.play("compromise", keyops_departed_owner="bob@example.com", keyops_reason="resigned")
     assert "certificate revoked" in old.verify_certificate("desk1/bob-signing.pem")
+
+
+@SINCE_2_0
+def test_a_departure_stays_open_until_the_spared_key_of_a_server_is_revoked(load: Load) -> None:
+    old = load("person-open-step")  # tests/released/write_people.py
+    outcome = old.play("people", succeeds=False)
+    assert [problem.id for problem in outcome.problems] == ["departure-needs-manual-step"]
+
+    certificate = old.directory / "first.pem"
+    certificate.write_text((old.directory / "web1/www.pem").read_text())
+    old.facts["hosts"]["web1"]["keyops_keys"][0]["key_owner"] = "web1"
+    old.play("compromise", keyops_compromised_certificate=str(certificate), keyops_reason="anna has left")
+    assert "certificate revoked" in old.verify_certificate("first.pem")
+    old.play("people")

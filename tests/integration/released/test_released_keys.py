@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.ent
     managed_keys,
 )
 
-from .recordings import Load
+from .recordings import RELEASES_SINCE_2_0, Load
 
 
 def test_a_shared_key_gets_the_chosen_certificate(load: Load) -> None:
@@ -68,8 +68,8 @@ def test_an_alarm_is_found_in_its_note_and_despite_an_old_event_index(load: Load
         events, index = activity.read_events_and_index(vault)
     assert "SigningCertificateRefused" in reasons[key_id]
     assert list(alarms.find_in_events(events)) == [key_id]
-    # A released index lacks the IDs of the archived keys, so the status reads the whole log once.
-    assert index.unsaved == index.head.number
+    # Before 2.0.0, an index lacked the IDs of the archived keys, so the status reads the whole log once.
+    assert index.unsaved == (0 if old.release in RELEASES_SINCE_2_0 else index.head.number)
     assert index.key_ids >= set(old.facts["key_ids"])
 
 

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A role that 1.7.0 managed through the inventory's line moves to either way (tests/released/write_role_line.py)."""
+"""A role that 1.7.0 managed through the inventory's line moves to either way."""
 
 from __future__ import annotations
 

@@ -2,11 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Letters finish what the agents' playbooks of 1.7.0 have left half done (tests/released/write_single_steps.py)."""
+"""Letters finish what the agents' playbooks of 1.7.0 have left half done."""
 
 from __future__ import annotations
 
-import re
 import shutil
 from pathlib import Path
 
@@ -17,11 +16,9 @@ from plays import story
 
 from keyops_agent import cli, dialogue
 
-from .recordings import ONLY_1_7, Load, Recording
+from .recordings import CODE, ONLY_1_7, Load, Recording
 
 pytestmark = ONLY_1_7
-
-CODE = re.compile(r"[0-9]{6}(?:[ -][0-9]{6}){7}")
 
 
 class Agents:
