@@ -19,7 +19,7 @@ from agents import company
 from agents.post import Post, code_of
 from click.testing import CliRunner
 from issuers import authorities
-from plays import story
+from plays import host_side, story
 from rotation.estate import Estate
 from rotation.renewing import Roles
 
@@ -205,11 +205,11 @@ class Fleet:
 
     def issue(self, host: story.Machine, item: dict) -> None:
         csr = Path(item["path"]).read_text()
-        signed = story.run_flow("signed_certificates", requests=[csr], days=90, **self.ca_options)
+        signed = host_side.run_flow("signed_certificates", requests=[csr], days=90, **self.ca_options)
         host.run("key_certificate", keys=[{**item, "issued": signed.results[0]["issued"]}])
 
     def revoke(self, certificates: list[str], reason: str) -> list[dict]:
-        return story.run_flow(
+        return host_side.run_flow(
             "revoked_certificates", certificates=certificates, reason=reason, **self.ca_options
         ).results
 

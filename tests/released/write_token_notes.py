@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from faults.durable_steps import run_until_step
 from hsm import in_process, rehearsals, token_host
-from plays import story
+from plays import host_side
 from recording import start_scenario, write_facts
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.key_access.untested_keys import UntestedKeys
@@ -28,7 +28,7 @@ def run_until(host: token_host.TokenHost, function: tuple[object, str], module: 
 
     def run() -> None:
         with in_process.fresh_library(host.store.library, host.store.environment):
-            story.run_flow(module, **options)
+            host_side.run_flow(module, **options)
 
     assert run_until_step(run, 1, [function]).was_killed
 

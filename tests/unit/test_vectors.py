@@ -31,11 +31,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.approval_statement import Approval
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.lift_statement import Lift
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.request_statement import RecoveryRequest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_loading import load_policy
 
 FOLDER = Path(__file__).resolve().parent.parent / "vectors"
 _ML_KEM = "cryptography.hazmat.primitives.asymmetric.mlkem"
 FILES = sorted(FOLDER.glob("*/*.json"))
+CASES = [pytest.param(path, marks=pytest.mark.controller) if path.parent.name == "policy" else path for path in FILES]
 
 
 def _private_key(vector: dict) -> Any:
@@ -59,6 +59,8 @@ def _read(vector: dict, folder: Path) -> bytes | None:
     """What the vector's reader makes of it: the content of what is opened or verified, None for what is only parsed."""
     kind = vector["format"]
     if kind == "policy":
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_loading import load_policy
+
         load_policy(vector["document"])
         return None
     data = base64.b64decode(vector["data"])
@@ -102,7 +104,7 @@ def _again(kind: str, data: bytes) -> None:
         assert dump(parse(data)) == data
 
 
-@pytest.mark.parametrize("path", FILES, ids=lambda path: f"{path.parent.name}/{path.stem}")
+@pytest.mark.parametrize("path", CASES, ids=lambda path: f"{path.parent.name}/{path.stem}")
 def test_vector(path: Path, tmp_path: Path) -> None:
     vector = json.loads(path.read_text())
     assert vector["format"] == path.parent.name

@@ -18,7 +18,7 @@ import pytest
 import yaml
 from faults.outside import inspect_vault, key_id
 from issuers.authorities import CaFiles, authority, signed_by_openssl, verify_with_certtool, verify_with_openssl
-from plays import story
+from plays import host_side, story
 from plays.local_play import Controller, parse_changed_counts
 from vaults.openbao_cluster import Cluster
 from vaults.privileges import PermissionTester, run_role
@@ -220,7 +220,7 @@ def test_cmp_and_a_challenge_password(scene: story.Scene, chain: tuple[CaFiles, 
         folder.glob("*.issued*")
     )
     assert password.encode() in story.openssl("req", "-in", folder / "tls.csr", "-noout", "-text")
-    found = story.run_flow("private_key_info", search={"paths": [str(folder)], "contents": True})
+    found = host_side.run_flow("private_key_info", search={"paths": [str(folder)], "contents": True})
     encoded = [base64.b64encode(password[start : start + 12].encode()).decode() for start in range(3)]
     assert not [text for text in (secret, password, *encoded) if text in re.sub(r"\\+n", "", printed + repr(found))]
 

@@ -17,7 +17,7 @@ from unittest import mock
 import pytest
 from faults.outside import key_id
 from issuers.authorities import authority, create_csr, signed_by_openssl, verify_with_openssl
-from plays import story
+from plays import host_side, story
 from rotation.estate import Estate
 from rotation.renewing import Roles
 
@@ -315,7 +315,7 @@ def test_the_run_that_publishes_a_killed_runs_revocation_notes_it(site, publish)
 def test_an_imported_revocation_is_noted_for_the_status(site, tmp_path):
     kill_compromise_before_its_crl(site)
     records_copy = shutil.copytree(site.records, tmp_path / "other-records")
-    published = story.run_flow("revoked_certificates", **{**site.settings, "records": str(records_copy)})
+    published = host_side.run_flow("revoked_certificates", **{**site.settings, "records": str(records_copy)})
     shutil.copy(published.extra["crl"], site.ca.folder / "published.crl")
     for path in [*site.records.glob("*/revoked/*"), *site.records.glob("*/crl.pem")]:
         path.unlink()

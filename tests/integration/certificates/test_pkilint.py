@@ -15,7 +15,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from issuers.authorities import authority, verify_with_openssl
 from issuers.new_fleet import NewFleet, build_issuer
-from plays import story
+from plays import host_side, story
 
 REQUESTS = [
     ("authentication", "ec-p256", {"subject": "CN=WWW.EXAMPLE.COM", "extended_key_usage": ["serverAuth"]}),
@@ -92,7 +92,7 @@ def test_certificates_and_crls(tmp_path: Path, lint: Callable[..., None]) -> Non
     requests = [row["request"] for row in host.run("csr", keys=items)["results"]]
     options = {"key": str(ca.key), "certificate": str(ca.certificate)}
     issued = [
-        row["issued"] for row in story.run_flow("signed_certificates", requests=requests, **options, **URLS).results
+        row["issued"] for row in host_side.run_flow("signed_certificates", requests=requests, **options, **URLS).results
     ]
     for number, certificate in enumerate(issued):
         path = tmp_path / f"{number}.pem"
@@ -105,5 +105,7 @@ def test_certificates_and_crls(tmp_path: Path, lint: Callable[..., None]) -> Non
         (issued[:1], "keyCompromise"),
         (issued, "cessationOfOperation"),
     ):
-        crl = story.run_flow("revoked_certificates", certificates=certificates, reason=reason, **options).extra["crl"]
+        crl = host_side.run_flow("revoked_certificates", certificates=certificates, reason=reason, **options).extra[
+            "crl"
+        ]
         lint("lint_crl", "-t", "CRL", "-p", "PKIX", crl)

@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 from harness import other_openssl
 from issuers.pki_server import start_pki_server
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.certification import tls_probe
 
@@ -93,14 +93,14 @@ def test_openssl_verifies_the_chain_and_sees_a_revocation(site: Site) -> None:
     site.openssl(verify_mail)
 
     ca = site.describe_ca("sub")
-    story.run_flow("revoked_certificates", certificates=[(site.directory / "mail.pem").read_text()], **ca)
+    host_side.run_flow("revoked_certificates", certificates=[(site.directory / "mail.pem").read_text()], **ca)
     assert "certificate revoked" in site.openssl(verify_mail, succeeds=False)
     site.openssl(verify_server)
 
     # The records are lost, and the published CRL is imported.
     shutil.copy(crl.with_suffix(".der"), site.directory / "published.crl")
     shutil.rmtree(ca["records"])
-    story.run_flow("revoked_certificates", certificates=[], **ca)
+    host_side.run_flow("revoked_certificates", certificates=[], **ca)
     assert "certificate revoked" in site.openssl(verify_mail, succeeds=False)
 
 

@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 import pytest
-from plays import story
+from plays import host_side, story
 from rotation.renewing import Roles, Service
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
@@ -25,7 +25,7 @@ def test_a_new_crl_keeps_an_imported_revocation_and_its_reason(load: Load) -> No
     crl = old.find_crl()
     crl.unlink()
     crl.with_suffix(".der").unlink()
-    story.run_flow("revoked_certificates", **old.facts["ca"])
+    host_side.run_flow("revoked_certificates", **old.facts["ca"])
     assert "certificate revoked" in old.verify_certificate("web1/superseded.pem")
     assert "certificate revoked" in old.verify_certificate("web1/stolen.pem")
     assert "OK" in old.verify_certificate("web1/valid.pem")
@@ -36,15 +36,15 @@ def test_a_ca_with_a_copied_index_refuses_a_compromised_key(load: Load) -> None:
     old = load("imported-revocation")
     csr = (old.directory / "web1/stolen.csr").read_text()
     with pytest.raises(IssuerRefused, match="revoked as compromised"):
-        story.run_flow("signed_certificates", requests=[csr], days=7, **old.facts["ca"])
+        host_side.run_flow("signed_certificates", requests=[csr], days=7, **old.facts["ca"])
 
 
 def test_the_crl_is_withheld_until_a_noted_revocation_is_repeated(load: Load) -> None:
     old = load("lost-records")
     with pytest.raises(StateError, match="No CRL is signed"):
-        story.run_flow("revoked_certificates", **old.facts["ca"])
+        host_side.run_flow("revoked_certificates", **old.facts["ca"])
     certificate = (old.directory / "web1/revoked.pem").read_text()
-    story.run_flow("revoked_certificates", certificates=[certificate], **old.facts["ca"])
+    host_side.run_flow("revoked_certificates", certificates=[certificate], **old.facts["ca"])
     assert "certificate revoked" in old.verify_certificate("web1/revoked.pem")
     assert "OK" in old.verify_certificate("web1/valid.pem")
 

@@ -24,7 +24,7 @@ from click.testing import CliRunner, Result
 from cryptography import x509
 from faults import outside
 from issuers import authorities
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     BannedRefused,
@@ -335,7 +335,7 @@ def test_a_refused_certificate_is_not_ordered_again(fleet: story.Scene) -> None:
 
 
 def test_only_services_that_were_not_notified_are_pending() -> None:
-    result = story.run_flow("key_services", **read_facts("fleet")["services"])
+    result = host_side.run_flow("key_services", **read_facts("fleet")["services"])
     pending = {Path(row["key"]).stem: row["pending"] for row in result.results}
     assert pending == {"loaded": False, "pending": True}
 
@@ -352,7 +352,7 @@ def test_a_new_crl_has_the_old_revocations(fleet: story.Scene, has_crl: bool) ->
         crl.unlink()
         crl.with_suffix(".der").unlink()
     certificate = (fleet.folder / "stolen/unrevoked.pem").read_text()
-    story.run_flow("revoked_certificates", certificates=[certificate], **read_facts("fleet")["ca"])
+    host_side.run_flow("revoked_certificates", certificates=[certificate], **read_facts("fleet")["ca"])
     for name in ("stolen/revoked.pem", "retired/www.pem", "stolen/unrevoked.pem"):
         assert "certificate revoked" in verify_with_crl(fleet.folder / name, crl)
     assert "OK" in verify_with_crl(fleet.folder / "web1/loaded.pem", crl)
@@ -364,4 +364,4 @@ def test_a_new_crl_has_the_old_revocations(fleet: story.Scene, has_crl: bool) ->
 def test_the_ca_refuses_a_key_that_it_revoked_as_compromised(fleet: story.Scene) -> None:
     csr = (fleet.folder / "stolen/revoked.csr").read_text()
     with pytest.raises(IssuerRefused, match="revoked as compromised"):
-        story.run_flow("signed_certificates", requests=[csr], days=7, **read_facts("fleet")["ca"])
+        host_side.run_flow("signed_certificates", requests=[csr], days=7, **read_facts("fleet")["ca"])

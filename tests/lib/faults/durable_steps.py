@@ -18,6 +18,7 @@ from __future__ import annotations
 import itertools
 import os
 import pickle
+import sys
 import tempfile
 import traceback
 from collections.abc import Callable, Iterable
@@ -25,14 +26,12 @@ from dataclasses import dataclass
 
 from hsm import in_process
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
-
 #: The Python functions after which something has changed for good, each as its owner and its name.
-DURABLE_WRITES = (
-    *((os, name) for name in ("link", "rename", "replace", "unlink", "mkdir", "rmdir")),
-    (SqliteVault, "_create"),
-    (SqliteVault, "_destroy"),
-)
+DURABLE_WRITES = [(os, name) for name in ("link", "rename", "replace", "unlink", "mkdir", "rmdir")]
+if sys.version_info >= (3, 14):  # an older Python tests only the hosts' code, and cannot import the vault's
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
+
+    DURABLE_WRITES += [(SqliteVault, "_create"), (SqliteVault, "_destroy")]
 _KILLED = 9
 
 

@@ -176,6 +176,21 @@ def softhsm(folder: Path) -> Store:
     return Store(folder, SOFTHSM, {"SOFTHSM2_CONF": str(configuration)})
 
 
+def create_card(folder: Path, keys: dict[str, Path]) -> Store:
+    """Return a new SoftHSM token with the label ``card``, into which the key files are imported under these labels."""
+    card = softhsm(folder)
+    card.pins = new_pins()
+    pin = ["--pin", card.pins["pin"]]
+    command = ["softhsm2-util", "--init-token", "--free", "--label", "card", "--so-pin", card.pins["so_pin"]]
+    assert card.run([*command, *pin]).returncode == 0
+
+    for number, (label, path) in enumerate(keys.items(), 1):
+        target = ["--token", "card", "--label", label, "--id", f"0{number}"]
+        result = card.run(["softhsm2-util", "--import", str(path), *target, *pin])
+        assert result.returncode == 0, result.stderr
+    return card
+
+
 def nss(folder: Path) -> Store:
     """Create an NSS database, which acts as a token, with a user PIN."""
     prerequisites.require("libnss3", "libnss3-tools")

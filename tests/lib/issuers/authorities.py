@@ -14,7 +14,7 @@ from pathlib import Path
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding, load_pem_private_key
 from key_files.made_keys import generate_rsa_key
-from plays.story import openssl
+from plays.host_side import openssl
 
 DER = Encoding.DER
 PEM = Encoding.PEM

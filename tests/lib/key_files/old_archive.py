@@ -12,14 +12,18 @@ import hashlib
 import secrets
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from asn1crypto import core, keys
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
-from plays.story import Scene, openssl
+from plays.host_side import openssl
 
 from key_files.made_keys import generate_rsa_key
+
+if TYPE_CHECKING:  # the tests of the hosts' code use this file on a Python that cannot import story
+    from plays.story import Scene
 
 ENCRYPTS = ("key_encipherment",)
 SIGNS = ("digital_signature",)

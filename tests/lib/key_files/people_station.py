@@ -19,7 +19,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats imp
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import _people_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import task_messages
 from key_files.made_keys import generate_rsa_key
 
 _BITS = {
@@ -60,8 +59,7 @@ class Station:
         encoded = canonical.encode_base64(recipient) if recipient else None
         result = self.run("pack", {"recipient": encoded, "packages": list(packages)})
         for row in result.results:
-            published = task_messages.publish({}, task_messages.read_from_host(row["advice"]), host="")
-            row["warnings"] = drop_unreadable_ssh_files(published.get("warnings", []))
+            row["warnings"] = drop_unreadable_ssh_files([message["cause"] for message in row["advice"]])
         return result
 
     def certify(self, key: object, usage: str, name: str = "Anna Berg") -> str:

@@ -14,7 +14,6 @@ import contextlib
 import functools
 import importlib
 import json
-import subprocess
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -22,7 +21,6 @@ from pathlib import Path
 from agents import first_proofs
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from cryptography.hazmat.primitives import serialization
-from faults.outside import build_openssl_environment
 from harness.ordinary_user import drop_unreadable_ssh_files
 from hsm import tokens
 from key_files.made_keys import create_key_and_certificate
@@ -85,23 +83,6 @@ def _is_guarded(module: str) -> bool:
         module not in agent_steps.SPECS
         and "vault_guard = " in (_COLLECTION / f"plugins/action/{module}.py").read_text()
     )
-
-
-def run_flow(module: str, **options: object) -> FlowResult:
-    """Run an Ansible module that needs no vault in this process, without its action plugin, and return its result."""
-    spec = importlib.import_module(f"{_PLUGINS}.modules.{module}").ARGUMENT_SPEC
-    flow = importlib.import_module(f"{_PLUGINS}.module_utils._tasks.{module}")
-    validated = ArgumentSpecValidator(spec).validate(options)
-    assert not validated.error_messages
-    return flow.run(HostTask(validated.validated_parameters))
-
-
-def openssl(*arguments: object, stdin: bytes = b"") -> bytes:
-    """Run openssl, assert that it succeeds, and return its standard output."""
-    command = ["openssl", *map(str, arguments)]
-    done = subprocess.run(command, input=stdin, env=build_openssl_environment(), capture_output=True, check=False)
-    assert done.returncode == 0, done.stderr.decode()
-    return done.stdout
 
 
 @dataclass
@@ -427,16 +408,8 @@ class Agent:
 
     def take_card(self) -> None:
         """Import the agent's keys into a new SoftHSM token. The key files remain for tests that act as the agent."""
-        self.card = tokens.softhsm(self.folder / "card")
-        self.card.pins = tokens.new_pins()
-        pin = ["--pin", self.card.pins["pin"]]
-        command = ["softhsm2-util", "--init-token", "--free", "--label", "card", "--so-pin", self.card.pins["so_pin"]]
-        assert self.card.run([*command, *pin]).returncode == 0
-
-        for number, kind in enumerate(("encryption", "signing", "wrapping"), 1):
-            target = ["--token", "card", "--label", kind, "--id", f"0{number}"]
-            result = self.card.run(["softhsm2-util", "--import", str(self.folder / f"{kind}.key"), *target, *pin])
-            assert result.returncode == 0, result.stderr
+        keys = {kind: self.folder / f"{kind}.key" for kind in ("encryption", "signing", "wrapping")}
+        self.card = tokens.create_card(self.folder / "card", keys)
 
 
 def make_agent(

@@ -10,7 +10,8 @@ import pytest
 from issuers.new_fleet import build_issuer
 from issuers.root_fleet import RootFleet
 from plays import problem_ends
-from plays.story import Machine, openssl, run_flow
+from plays.host_side import run_flow
+from plays.story import Machine, openssl
 
 pytestmark = pytest.mark.system
 

@@ -13,7 +13,8 @@ from faults.outside import key_id
 from issuers.mutual_tls_fleet import MutualTlsFleet
 from issuers.new_fleet import build_issuer
 from plays import problem_ends
-from plays.story import openssl, run_flow
+from plays.host_side import run_flow
+from plays.story import openssl
 from simulation.player.runs import Run
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times

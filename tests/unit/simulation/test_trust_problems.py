@@ -12,7 +12,7 @@ from faults.outside import key_id
 from issuers.new_fleet import build_issuer
 from issuers.root_fleet import RootFleet
 from plays import problem_ends
-from plays.story import run_flow
+from plays.host_side import run_flow
 
 pytestmark = pytest.mark.system
 

@@ -5,7 +5,7 @@
 """The rules for ``through_memory`` that need no device."""
 
 import pytest
-from plays import story
+from plays import host_side
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.archiving import presealed_keys
@@ -31,7 +31,7 @@ KEY_ID = "ab" * 32
 def test_only_a_token_key_to_archive_passes_through_memory(tmp_path, options):
     item = {"key": URI, "pin": "a test PIN", "through_memory": True, **options}
     with pytest.raises(OptionError, match="through_memory"):
-        story.run_flow("private_key", keys=[item], state_dir=str(tmp_path))
+        host_side.run_flow("private_key", keys=[item], state_dir=str(tmp_path))
 
 
 def test_agents_treat_an_import_like_a_recovery_into_a_file():

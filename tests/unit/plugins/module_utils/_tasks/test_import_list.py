@@ -11,7 +11,6 @@ from pathlib import Path
 
 import pytest
 from key_files import list_encodings
-from plays import problem_ends
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
@@ -165,7 +164,10 @@ def test_an_unknown_encoding_is_refused(tmp_path: Path) -> None:
         read(tmp_path, TEXT.encode(), "ANSI")
 
 
+@pytest.mark.controller
 def test_a_list_that_every_user_can_read_is_a_problem():
+    from plays import problem_ends
+
     with tempfile.TemporaryDirectory(dir="/tmp") as directory:
         path = Path(directory, "list.csv")
         path.write_text("file,owner,password\na.pfx,anna,x\n")

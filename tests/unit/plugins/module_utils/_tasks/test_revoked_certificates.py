@@ -22,7 +22,7 @@ from faults import outside
 from harness import other_openssl
 from issuers import authorities
 from issuers.authorities import CaFiles, authority, verify_with_openssl
-from plays import story
+from plays.host_side import openssl
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     FileError,
@@ -83,7 +83,7 @@ def is_revoked(ca: CaFiles, certificate: str) -> bool:
 
 
 def show_crl(ca: CaFiles, *options: str) -> str:
-    return story.openssl("crl", "-in", find_crl(ca), "-noout", *options).decode()
+    return openssl("crl", "-in", find_crl(ca), "-noout", *options).decode()
 
 
 def test_only_the_revoked_certificate_is_rejected(ca: CaFiles) -> None:
@@ -95,7 +95,7 @@ def test_only_the_revoked_certificate_is_rejected(ca: CaFiles) -> None:
     assert is_revoked(ca, web) and not is_revoked(ca, mail)
     command = ["certtool", "--verify-crl", "--load-ca-certificate", str(ca.certificate), "--infile", str(find_crl(ca))]
     subprocess.run(command, capture_output=True, check=True)
-    assert story.openssl("crl", "-inform", "DER", "-in", find_crl(ca).with_suffix(".der")) == find_crl(ca).read_bytes()
+    assert openssl("crl", "-inform", "DER", "-in", find_crl(ca).with_suffix(".der")) == find_crl(ca).read_bytes()
     again = revoke(ca, web)
     assert states(again) == [("revoked", False)] and not again.changed
 
@@ -223,7 +223,7 @@ def test_a_ca_without_crl_sign_issues_and_cannot_revoke(tmp_path: Path) -> None:
 
 def test_certificates_name_the_urls(ca: CaFiles) -> None:
     urls = {name: f"http://pki.example.com/{name}" for name in ("crl_url", "ca_issuers_url", "ocsp_url")}
-    shown = story.openssl("x509", "-noout", "-text", stdin=issue(ca, request(ca), **urls).encode()).decode()
+    shown = openssl("x509", "-noout", "-text", stdin=issue(ca, request(ca), **urls).encode()).decode()
     assert f"CA Issuers - URI:{urls['ca_issuers_url']}" in shown and f"OCSP - URI:{urls['ocsp_url']}" in shown
     assert urls["crl_url"] in shown.partition("CRL Distribution Points")[2]
     with pytest.raises(OptionError):
@@ -244,7 +244,7 @@ def test_a_new_entry_is_backdated_with_its_crl(ca: CaFiles, monkeypatch: pytest.
 def certify_root(ca: CaFiles, name: str) -> None:
     """Replace the CA's certificate as another tool would."""
     usage = ("-addext", "keyUsage=critical,keyCertSign,cRLSign")
-    story.openssl("req", "-x509", "-key", ca.key, "-subj", f"/CN={name}", *usage, "-days", 90, "-out", ca.certificate)
+    openssl("req", "-x509", "-key", ca.key, "-subj", f"/CN={name}", *usage, "-days", 90, "-out", ca.certificate)
 
 
 def replace_key(ca: CaFiles, name: str = "ca") -> str:
@@ -252,7 +252,7 @@ def replace_key(ca: CaFiles, name: str = "ca") -> str:
     short_id = outside.key_id(ca.key)[:16]
     for path in (ca.key, ca.certificate):
         path.rename(f"{path}.{short_id}")
-    story.openssl("genpkey", "-algorithm", "ed25519", "-out", ca.key)
+    openssl("genpkey", "-algorithm", "ed25519", "-out", ca.key)
     certify_root(ca, name)
     return short_id
 

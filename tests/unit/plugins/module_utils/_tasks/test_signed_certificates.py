@@ -14,9 +14,10 @@ from pathlib import Path
 
 import pytest
 from cryptography import x509
+from hsm import tokens
 from issuers import authorities
 from issuers.authorities import CaFiles, authority, verify_with_certtool, verify_with_openssl
-from plays import story
+from plays.host_side import openssl
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     IssuerRefused,
@@ -60,7 +61,7 @@ def first(issued: str) -> x509.Certificate:
 
 def moment(issued: str, which: str) -> int:
     """Seconds since 1970."""
-    shown = story.openssl("x509", "-noout", f"-{which}date", stdin=issued.encode()).decode()
+    shown = openssl("x509", "-noout", f"-{which}date", stdin=issued.encode()).decode()
     return ssl.cert_time_to_seconds(shown.strip().partition("=")[2])
 
 
@@ -75,8 +76,8 @@ def test_it_says_what_was_asked_for_and_openssl_verifies_it(root: CaFiles, tmp_p
     assert first(row["issued"]).serial_number.bit_length() > 64
     wanted, certificate = x509.load_pem_x509_csr(asked.encode()), first(row["issued"])
     assert certificate.subject == wanted.subject
-    public = story.openssl("pkey", "-in", tmp_path / "web.key", "-pubout")
-    assert story.openssl("x509", "-noout", "-pubkey", stdin=row["issued"].encode()) == public
+    public = openssl("pkey", "-in", tmp_path / "web.key", "-pubout")
+    assert openssl("x509", "-noout", "-pubkey", stdin=row["issued"].encode()) == public
     assert set(map(repr, wanted.extensions)) <= set(map(repr, certificate.extensions))
 
 
@@ -245,15 +246,12 @@ def test_the_certificate_must_be_an_authority_s_with_this_key(root: CaFiles, tmp
 def test_an_authority_whose_key_is_on_a_token(tmp_path: Path) -> None:
     made = authority(tmp_path / "card")
     asked = authorities.create_csr(tmp_path, "web", *SERVER)
-    token = story.Agent("ca", tmp_path / "card")
-    for kind in ("encryption", "signing", "wrapping"):  # what the helper puts on a card
-        (token.folder / f"{kind}.key").write_bytes(made.key.read_bytes())
-    token.take_card()
+    card = tokens.create_card(tmp_path / "card/card", {"signing": made.key})
     made.key.unlink()
     params = {
-        "key": token.card.uri("card", object="signing"),
+        "key": card.uri("card", object="signing"),
         "key_passphrase": None,
-        "key_pin": token.card.pins["pin"],
+        "key_pin": card.pins["pin"],
         "certificate": str(made.certificate),
         "requests": [asked],
         "days": 7,
@@ -261,14 +259,14 @@ def test_an_authority_whose_key_is_on_a_token(tmp_path: Path) -> None:
         "crl_days": 30,
         "crl_url": None,
     }
-    done = token.card.call("signed_certificates", **params)
+    done = card.call("signed_certificates", **params)
     assert "OK" in verify_with_openssl(made.certificate, done["results"][0]["issued"], *AS_SERVER)
     assert verify_with_certtool(made.certificate, done["results"][0]["issued"])
     options = {
         name: params[name] for name in ("key", "key_passphrase", "key_pin", "certificate", "records", "crl_days")
     }
     issued = done["results"][0]["issued"]
-    token.card.call("revoked_certificates", **options, certificates=[issued], reason="keyCompromise")
+    card.call("revoked_certificates", **options, certificates=[issued], reason="keyCompromise")
     (crl,) = map(str, made.folder.glob("ca-records/*/crl.pem"))
     assert "certificate revoked" in verify_with_openssl(made.certificate, issued, "-crl_check", "-CRLfile", crl)
 
@@ -284,27 +282,22 @@ def test_a_key_under_ansible_vault_is_named_as_such(tmp_path: Path) -> None:
 @pytest.mark.parametrize(("curve", "algorithm"), [("P-384", "ecdsa-with-SHA384"), ("P-521", "ecdsa-with-SHA512")])
 def test_the_hash_matches_the_curve(curve: str, algorithm: str, on_token: bool, tmp_path: Path) -> None:
     made = CaFiles(tmp_path)
-    story.openssl("genpkey", "-algorithm", "EC", "-pkeyopt", f"ec_paramgen_curve:{curve}", "-out", made.key)
-    story.openssl("req", "-x509", "-key", made.key, "-subj", "/CN=CA", "-addext", SUB_CA[0], "-out", made.certificate)
+    openssl("genpkey", "-algorithm", "EC", "-pkeyopt", f"ec_paramgen_curve:{curve}", "-out", made.key)
+    openssl("req", "-x509", "-key", made.key, "-subj", "/CN=CA", "-addext", SUB_CA[0], "-out", made.certificate)
     asked = authorities.create_csr(tmp_path, "web", *SERVER)
     if on_token:
-        token = story.Agent("ca", tmp_path)
-        for kind in ("encryption", "signing", "wrapping"):
-            (tmp_path / f"{kind}.key").write_bytes(made.key.read_bytes())
-        token.take_card()
-        key = {"key": token.card.uri("card", object="signing"), "key_pin": token.card.pins["pin"]}
+        card = tokens.create_card(tmp_path / "card", {"signing": made.key})
+        key = {"key": card.uri("card", object="signing"), "key_pin": card.pins["pin"]}
         options = {"key_passphrase": None, "days": 7, "records": None, "crl_days": 30, "crl_url": None}
-        done = token.card.call(
-            "signed_certificates", **key, **options, certificate=str(made.certificate), requests=[asked]
-        )
+        done = card.call("signed_certificates", **key, **options, certificate=str(made.certificate), requests=[asked])
         (row,) = done["results"]
     else:
         (row,) = sign(made, asked)
 
     (crl,) = map(str, tmp_path.glob("ca-records/*/crl.pem"))
     assert "OK" in verify_with_openssl(made.certificate, row["issued"], "-crl_check", "-CRLfile", crl)
-    assert algorithm in story.openssl("x509", "-noout", "-text", stdin=row["issued"].encode()).decode()
-    assert algorithm in story.openssl("crl", "-noout", "-text", "-in", crl).decode()
+    assert algorithm in openssl("x509", "-noout", "-text", stdin=row["issued"].encode()).decode()
+    assert algorithm in openssl("crl", "-noout", "-text", "-in", crl).decode()
 
 
 @pytest.mark.system

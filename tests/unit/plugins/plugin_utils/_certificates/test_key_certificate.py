@@ -18,7 +18,7 @@ import pytest
 from faults.outside import inspect_vault
 from issuers import authorities
 from issuers.authorities import CaFiles, authority, signed_by_openssl
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     CertificateRefused,
@@ -703,10 +703,10 @@ def test_a_service_s_copy_of_the_leaf_does_not_shorten_the_backup(case: Certifie
     item, _path = renew_in_place(case)
     served = {"key": item["key"], "certificate": item["certificate"], "leaf": str(case.host.folder / "leaf.pem")}
     state_dir = str(case.host.folder / "state")
-    story.run_flow("key_services", keys=[served], state_dir=state_dir)
+    host_side.run_flow("key_services", keys=[served], state_dir=state_dir)
     previous = read_chain(item)
     case.run(item)
-    story.run_flow("key_services", keys=[served], state_dir=state_dir)
+    host_side.run_flow("key_services", keys=[served], state_dir=state_dir)
     assert certificate_restore.find_previous(item, state_dir) == previous and len(previous) == 2
 
 

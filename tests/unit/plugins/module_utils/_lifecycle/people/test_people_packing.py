@@ -18,7 +18,6 @@ import pytest
 from faults.durable_steps import run_until_step
 from key_files.exporting import Host, openssl, read_pkcs12
 from key_files.people_station import Station, find_password
-from plays import problem_ends
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import StateError
@@ -114,7 +113,10 @@ def test_a_history_has_every_certificate_and_names_what_is_missing(station):
     assert (len(key_ids), certificate_count) == (3, 3)
 
 
+@pytest.mark.controller
 def test_each_history_with_a_bare_key_fails_until_the_vault_has_its_certificate(station):
+    from plays import problem_ends
+
     tokens = (f"history{number}" for number in itertools.count())
     archived = []
 

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from issuers import authorities
 from issuers.authorities import CaFiles, authority
-from plays.story import openssl
+from plays.host_side import openssl
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca import ca_replies

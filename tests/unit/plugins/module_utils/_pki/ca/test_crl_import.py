@@ -15,14 +15,13 @@ from pathlib import Path
 import pytest
 from issuers import authorities
 from issuers.authorities import CaFiles, authority, verify_with_openssl
-from plays import problem_ends, story
-from plays.story import openssl
+from plays import host_side
+from plays.host_side import openssl
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import IssuerRefused, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import FlowResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca import crl_search
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 
 USAGE = "keyUsage=critical,digitalSignature"
 REVOKED_AT = "240102030405Z"
@@ -50,7 +49,7 @@ def write_crl(ca: CaFiles, entries: dict[str, str], *options: str, number: str =
 
 
 def run(module: str, ca: CaFiles, **options: object) -> FlowResult:
-    return story.run_flow(module, key=str(ca.key), certificate=str(ca.certificate), **options)
+    return host_side.run_flow(module, key=str(ca.key), certificate=str(ca.certificate), **options)
 
 
 def find_crl(ca: CaFiles) -> Path:
@@ -93,7 +92,10 @@ def test_a_revoked_certificate_stays_revoked(ca: CaFiles, tmp_path: Path, form: 
     assert "certificate revoked" not in verify_with_openssl(ca.certificate, done.results[0]["issued"], *check)
 
 
+@pytest.mark.controller
 def test_a_serial_number_that_no_crl_can_list_fails_the_import(ca: CaFiles, tmp_path: Path) -> None:
+    from plays import problem_ends
+
     earlier = ca.folder / "earlier.crl"
     earlier.write_bytes(write_crl(ca, {"7F" * 21: REVOKED_AT}))
 
@@ -164,9 +166,12 @@ def test_only_a_crl_that_claims_to_be_the_cas_withholds_the_first(ca: CaFiles, t
     assert not show_entries(find_crl(ca).read_bytes())
 
 
+@pytest.mark.controller
 def test_a_damaged_crl_stops_neither_issuance_nor_the_record_of_a_revocation(
     ca: CaFiles, tmp_path: Path, reported: list[messages.Message]
 ) -> None:
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
+
     earlier = openssl("crl", "-outform", "DER", stdin=write_crl(ca, {"1A": REVOKED_AT}))
     (ca.folder / "earlier.crl").write_bytes(earlier[:-9])
     registry.load({"authority": {"key": str(ca.key), "certificate": str(ca.certificate)}}).predict_messages("/")

@@ -19,7 +19,7 @@ from auditing import discovering
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa, x25519
 from key_files import converted_keys
-from plays import story
+from plays import host_side
 from rotation.removal_site import Site
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyUnreadable
@@ -132,7 +132,7 @@ def test_the_audit_finds_a_copy_and_fixes_only_the_identity_file(site):
     write(site, "service.env", f"PORT=1\nSOPS_AGE_KEY={text.split()[-1]}\n", 0o644)
     result = audit(site)
     assert list_findings(result, path) == ["KL003", "KL003", "KL009", "KL010", "KL010"]
-    (row,) = story.run_flow("private_key_permissions", keys=result["repairs"]["mail1"]).results
+    (row,) = host_side.run_flow("private_key_permissions", keys=result["repairs"]["mail1"]).results
     assert row["changed"]
     assert path.stat().st_mode & 0o777 == 0o600
 
