@@ -4,6 +4,7 @@
 
 """Let Python keep the bytecode of this collection in ``__pycache__``, which Ansible's loader does not (ADR 0027).
 
+- Ansible runs this file first, so it also stops a controller that is too old. It must have the syntax of Python 3.9.
 - Bytecode is used only if it has the hash of its source (PEP 552). Python's default, the source's size and time, misses
   an edit within one second, and an installation that gives all files the same time.
 - Where nothing can be written, the sources are compiled in each run.
@@ -91,6 +92,15 @@ def _collect_garbage_less_often() -> None:
         gc.set_threshold(_GC_THRESHOLD)
 
 
+def _stop_old_controller() -> None:
+    """Check the versions if this process runs tasks. ``ansible-doc`` and the tests of the hosts' code do not."""
+    if "ansible.executor.task_queue_manager" in sys.modules:
+        from .plugin_utils._ansible import controller_versions  # not at the top: it needs Ansible
+
+        controller_versions.require_supported_versions()
+
+
 _collect_garbage_less_often()
 _install_finder()
+_stop_old_controller()
 _outdate_unchecked_plugins()

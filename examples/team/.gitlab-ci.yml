@@ -2,7 +2,7 @@
 # Add a daily pipeline schedule, and these protected variables:
 #   BAO_ADDR; of the type File: BAO_CACERT, SSH_KEY, SSH_KNOWN_HOSTS; masked: those in ci.env
 keys:
-  image: python:3.12
+  image: python:3.15
   rules:
     - if: $CI_PIPELINE_SOURCE == "schedule"
   resource_group: keys  # one job at a time
@@ -24,7 +24,7 @@ keys:
 
 # This job needs none of the variables.
 validate:
-  image: python:3.12
+  image: python:3.15
   rules:
     - if: $CI_PIPELINE_SOURCE == "merge_request_event"
   script:

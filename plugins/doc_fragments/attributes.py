@@ -11,7 +11,7 @@ class ModuleDocFragment:
     DOCUMENTATION = r"""
 options: {}
 requirements:
-  - cryptography >= 3.4.8 on hosts, >= 38 on the controller
+  - cryptography >= 3.4.8 on hosts, >= 48 on the controller
 attributes:
   check_mode:
     description: >-

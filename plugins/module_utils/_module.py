@@ -120,7 +120,7 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
         if not _can_mask_log():
             messages.report(Message("ansible-lacks-feature", _NO_LOG_ENTRY, Remedy(_REMEDY)))
         outcome = run_flow(flow, task)
-        supported.report_untested("a host", supported.HOSTS)  # now the flow has loaded its libraries
+        supported.report_untested()  # now the flow has loaded its libraries
     for_action: dict[str, object] = {}
     if verdicts:
         for_action["logins"] = list(verdicts.values())

@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The versions that the collection was tested with. A test compares them with supported.md.
+"""The versions on hosts that the collection was tested with. A test compares them with supported.md.
 
 Another version causes a warning, always with the same text, so that Ansible shows it only once.
 """
@@ -17,19 +17,15 @@ from .messages import Message
 
 #: The oldest and newest versions. An omitted part matches any number: 51 includes 51.0.1.
 HOSTS = {"Python": ("3.9", "3.15"), "cryptography": ("3.4.8", "51")}
-CONTROLLERS = {"Python": ("3.10", "3.15"), "cryptography": ("38", "51"), "urllib3": ("2.2", "2")}
 
 
-def report_untested(side: str, tested: dict[str, tuple[str, str]]) -> None:
-    """Report each version of Python or a loaded library outside its (oldest, newest) in ``tested``.
-
-    ``side`` names the machine.
-    """
-    for name, (oldest, newest) in tested.items():
+def report_untested() -> None:
+    """Report each version of Python or a loaded library that is outside its range."""
+    for name, (oldest, newest) in HOSTS.items():
         version = _read_version(name)
         if _is_outside(_parse_version(version), _parse_version(oldest), _parse_version(newest)):
             cause = (
-                f"{name} {version} on {side} is outside the versions that keyops.lifecycle was tested with ({oldest} "
+                f"{name} {version} on a host is outside the versions that keyops.lifecycle was tested with ({oldest} "
                 f"to {newest}); continuing. See docs/reference/supported.md"
             )
             messages.report(Message("untested-version", cause))

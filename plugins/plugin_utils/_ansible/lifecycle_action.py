@@ -46,7 +46,6 @@ from ...module_utils._base import (
     playbook_names,
     predictions,
     remedies,
-    supported,
 )
 from ...module_utils._base.errors import (
     AnsibleNotKnown,
@@ -674,7 +673,6 @@ class LifecycleAction(ModuleRunner):
         result = {name: value for name, value in result.items() if name not in internal}
         result["invocation"] = {"module_args": self._mask(self._user_options)}
 
-        supported.report_untested("the controller", supported.CONTROLLERS)
         for vault in self._vaults:
             messages.report(*vault.list_messages())
         return result

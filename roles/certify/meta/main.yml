@@ -6,7 +6,7 @@ galaxy_info:
   author: keyops.lifecycle maintainers
   description: Obtain the missing certificates of a host's keys
   license: GPL-3.0-or-later
-  min_ansible_version: "2.16"
+  min_ansible_version: "2.22"
   platforms:
     - name: Debian
       versions:

@@ -17,6 +17,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import supported
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import MissingLibrary
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.post_quantum import MINIMUM_VERSION
 
@@ -177,6 +178,6 @@ def test_the_error_for_python_pkcs11_names_the_variable_that_installs_it() -> No
 
 def test_the_installed_cryptography_is_one_that_the_modules_accept() -> None:
     variables = yaml.safe_load((CHECKOUT / "roles/prepare/vars/main.yml").read_text())
-    (limit,) = re.findall(r"cryptography>=.*,(<\d+)", (CHECKOUT / "requirements.txt").read_text())
-    assert variables["__keyops_post_quantum_library"] == f"cryptography>={MINIMUM_VERSION},{limit}"
+    newest = int(supported.HOSTS["cryptography"][1])
+    assert variables["__keyops_post_quantum_library"] == f"cryptography>={MINIMUM_VERSION},<{newest + 1}"
     assert f"< {MINIMUM_VERSION})" in variables["__keyops_post_quantum_probe"]

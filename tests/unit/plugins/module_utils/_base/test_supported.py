@@ -25,7 +25,7 @@ def test_only_what_is_outside_of_the_range_is_told(
     monkeypatch: pytest.MonkeyPatch, version: str, has_remark: bool, reported: list
 ) -> None:
     monkeypatch.setitem(sys.modules, "cryptography", types.SimpleNamespace(__version__=version))
-    supported.report_untested("a host", {"cryptography": ("3.4.8", "51")})
+    supported.report_untested()
     assert len(reported) == has_remark
     assert all(f"cryptography {version} on a host" in message.cause for message in reported)
 
@@ -33,6 +33,6 @@ def test_only_what_is_outside_of_the_range_is_told(
 def test_this_python_is_supported_and_a_library_that_is_not_loaded_is_nothing(
     monkeypatch: pytest.MonkeyPatch, reported: list
 ) -> None:
-    monkeypatch.delitem(sys.modules, "urllib3", raising=False)
-    supported.report_untested("a host", {"Python": supported.HOSTS["Python"], "urllib3": ("99", "99")})
+    monkeypatch.delitem(sys.modules, "cryptography", raising=False)
+    supported.report_untested()
     assert reported == []
