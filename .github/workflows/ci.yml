@@ -19,38 +19,37 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # Together, these are `make test-all test-fresh lint dist`.
+        # Together, these are `make test-all dist`.
         targets:
           - test
           - test-fresh FRESH_USERS=root
           - test-fresh FRESH_USERS=user
           - test-system
-          - integration-full
-          - unit-full unit-host-full
-          - molecule-fleet molecule-estate molecule-data-recovery
-          - molecule-ten-years molecule-local molecule-private-ca molecule-people
+          - integration TIER=full
+          - unit TIER=full
+          - unit-host TIER=full
+          - molecule SCENARIO=data_recovery
+          - molecule SCENARIO=estate
+          - molecule SCENARIO=fleet
+          - molecule SCENARIO=local
+          - molecule SCENARIO=people
+          - molecule SCENARIO=private_ca
+          - molecule SCENARIO=ten_years
           - released-plays
           - simulate
           - nspawn
           - thunderbird
           - wine
-          - sanity lint
-          - dist galaxy-importer docs
+          - lint TIER=full
+          - dist
+          - galaxy-importer
+          - docs
     uses: ./.github/workflows/make.yml
     with:
       arguments: ${{ matrix.targets }}
 
   windows:
     uses: ./.github/workflows/windows.yml
-
-  sanity:
-    strategy:
-      fail-fast: false
-      matrix:
-        ansible-core: ["2.16", "2.17", "2.18", "2.19", "2.20", "2.21", "2.22"]
-    uses: ./.github/workflows/make.yml
-    with:
-      arguments: core ANSIBLE_CORE=${{ matrix.ansible-core }}
 
   weekly:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'

@@ -33,9 +33,14 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - name: Install the controller's Python
+        run: |
+          version="$(cat .python-version)"
+          micromamba create --yes --override-channels --channel conda-forge --prefix /opt/python "python=$version"
+          ln -s "/opt/python/bin/python$version" /usr/local/bin/
       - name: Install the system packages
         env:
-          PACKAGES: ${{ contains(fromJSON('["wine", "thunderbird", "nspawn", "integration-full"]'), inputs.arguments) && '--full' || '' }}
+          PACKAGES: ${{ contains(fromJSON('["wine", "thunderbird", "nspawn", "integration TIER=full"]'), inputs.arguments) && '--full' || '' }}
         run: |
           git config --global --add safe.directory "$PWD"
           tests/tools/system-packages "$PACKAGES"

@@ -24,7 +24,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.13"
+          python-version: "3.14"
       - name: Build and install the wheel
         run: |
           python -m pip install --require-hashes --only-binary :all: --requirement tests/environments/windows.txt

@@ -1,6 +1,6 @@
 ---
 # The departed owner's case on real SSH hosts: 1,000 mails under three generations of keys, on another host than the owner's.
-# Needs root on this machine. Run it through `make molecule-data-recovery`, or one step of it with
+# Needs root on this machine. Run it through `make molecule SCENARIO=data_recovery`, or one step of it with
 # `tests/tools/with-env molecule converge -s data_recovery`.
 platforms:
   - name: host1

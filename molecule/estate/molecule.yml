@@ -1,6 +1,6 @@
 ---
 # A host that already runs nginx, haproxy and Tomcat: adopt, provision, audit, rotate. Needs root on this machine.
-# Run it through `make molecule-estate`, or one step of it with `tests/tools/with-env molecule converge -s estate`.
+# Run it through `make molecule SCENARIO=estate`, or one step of it with `tests/tools/with-env molecule converge -s estate`.
 platforms:
   - name: host1
 ansible:

@@ -1,6 +1,6 @@
 ---
 # The main job on three SSH hosts with a vault of three OpenBao servers, each duty with its own credential. Needs root.
-# Run it through `make molecule-fleet`, or one step with `tests/tools/with-env molecule converge -s fleet`.
+# Run it through `make molecule SCENARIO=fleet`, or one step with `tests/tools/with-env molecule converge -s fleet`.
 platforms:
   - name: host1
   - name: host2

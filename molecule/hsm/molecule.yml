@@ -1,7 +1,7 @@
 ---
 # Keys in SoftHSM2 tokens on two SSH hosts, archived from the token and recovered into a new one. Then the same machines
 # share one token, from which nginx serves one key (cluster/). Needs root on this machine.
-# Run it through `make molecule-hsm`, or one step of it with `tests/tools/with-env molecule converge -s hsm`.
+# Run it through `make molecule SCENARIO=hsm`, or one step of it with `tests/tools/with-env molecule converge -s hsm`.
 platforms:
   - name: host1
   - name: host2

@@ -1,6 +1,6 @@
 ---
 # The main job on this machine, without root: two local hosts with a folder each, three recovery agents.
-# Run it through `make molecule-local`, or one step of it with `tests/tools/with-env molecule converge -s local`.
+# Run it through `make molecule SCENARIO=local`, or one step of it with `tests/tools/with-env molecule converge -s local`.
 platforms:
   - name: alpha
   - name: beta

@@ -1,6 +1,6 @@
 ---
 # A host with a LUKS volume and age backups is lost, and a quorum recovers both keys to another host. Needs root.
-# Run it through `make molecule-luks-and-age`. The vault is OpenBao, or SQLite with KEYOPS_TEST_BACKEND=sqlite.
+# Run it through `make molecule SCENARIO=luks_and_age`. The vault is OpenBao, or SQLite with KEYOPS_TEST_BACKEND=sqlite.
 platforms:
   - name: host1
   - name: host2

@@ -1,6 +1,6 @@
 ---
 # Five people join, get new keys, leave, return and lose devices. The station and the CA are SSH hosts, the vault is
-# OpenBao, and NSS is the mail program. Needs root. Run it through `make molecule-people`.
+# OpenBao, and NSS is the mail program. Needs root. Run it through `make molecule SCENARIO=people`.
 platforms:
   - name: host1
   - name: host2

@@ -1,6 +1,6 @@
 ---
 # The steps of docs/how-to/run-a-ca.md, with real handshakes, GnuTLS and Java after every run. Needs root on this machine.
-# Run it through `make molecule-private-ca`, or one step of it with `tests/tools/with-env molecule converge -s private_ca`.
+# Run it through `make molecule SCENARIO=private_ca`, or one step of it with `tests/tools/with-env molecule converge -s private_ca`.
 platforms:
   - name: host1
   - name: host2

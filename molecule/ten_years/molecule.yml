@@ -1,6 +1,6 @@
 ---
 # An archive that outlives its people, on this machine and without root: three generations of agents, a host that is long
-# gone, and at the end an escrow agency alone. Run it through `make molecule-ten-years`, or one step of it with
+# gone, and at the end an escrow agency alone. Run it through `make molecule SCENARIO=ten_years`, or one step of it with
 # `tests/tools/with-env molecule converge -s ten_years`.
 platforms:
   - name: mail1

@@ -4,7 +4,7 @@
   connection: local
   gather_facts: false
   vars:
-    ansible_python_interpreter: "{{ ansible_playbook_python }}"
+    ansible_python_interpreter: /usr/bin/python3
     ansible_pipelining: true
     keyops_schedule_with: systemd
     keyops_schedule_start: false  # this play runs while the machine's disk is built

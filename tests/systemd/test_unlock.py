@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A recovered disk key, typed at systemd's prompt, lets an emulated machine boot (``make systemd-unlock``).
+"""A recovered disk key, typed at systemd's prompt, lets an emulated machine boot (``make systemd SCENARIO=unlock``).
 
 The playbooks run outside the machine, on the image of its second disk. The machine has no network and no Ansible run.
 """

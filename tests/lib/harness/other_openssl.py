@@ -6,7 +6,6 @@
 
 from __future__ import annotations
 
-import os
 import subprocess
 from pathlib import Path
 
@@ -17,10 +16,9 @@ BUILD = Path(__file__).resolve().parents[3] / ".build"
 
 def find(version: str) -> Path:
     """Return the path of ``openssl`` in a version such as ``3.5``, and install it from conda-forge if necessary."""
-    assert "KEYOPS_PYPI_ONLY" not in os.environ, "`make test` uses nothing from conda-forge: mark this test `system`"
+    prerequisites.require(f"openssl-{version}")
     directory = BUILD / f"openssl-{version}"
     program = directory / "bin/openssl"
     if not (directory / ".installed").exists():
-        prerequisites.require(f"openssl-{version}")
         subprocess.run([BUILD.parent / "tests/tools/conda-forge", directory, f"openssl={version}"], check=True)
     return program

@@ -188,6 +188,9 @@ _OTHER_PREREQUISITES = {
         "use Debian, and run `apt-get update`",
         partial(_tool_reports_available, "vendor-library", "--available"),
     ),
+    "conda-forge": Prerequisite(
+        "conda-forge", _FROM_CONDA_FORGE, partial(_tool_reports_available, "conda-forge", "--available")
+    ),
     "actionlint": Prerequisite("actionlint", f"put it on the PATH, or {_FROM_CONDA_FORGE}", _has_actionlint),
     "kerberos": Prerequisite("MIT Kerberos", _FROM_CONDA_FORGE, partial(_has_conda_program, "kerberos-*/sbin/krb5kdc")),
     "windows-python": Prerequisite(
@@ -236,8 +239,17 @@ def explain_missing(names: Iterable[str]) -> str | None:
     return None
 
 
+def is_downloaded(name: str) -> bool:
+    """Return whether the tests download a prerequisite themselves, from conda-forge or a Debian mirror."""
+    downloaded = ("actionlint", "conda-forge", "debian-mirror", "hashicorp-vault", "kerberos", "windows-python")
+    return name in downloaded or name.startswith(("openssl-", "python-"))
+
+
 def require(*names: str) -> None:
     """Skip the current test unless all the named prerequisites are available."""
+    if "KEYOPS_PYPI_ONLY" in os.environ:
+        downloads = [name for name in names if is_downloaded(name)]
+        assert not downloads, f"`make test` downloads only from PyPI: give this test the marker needs{tuple(downloads)}"
     reason = explain_missing(names)
     if reason is not None:
         import pytest  # tests/tools/needs runs without it

@@ -2,6 +2,7 @@
 
 """Run targets of the Makefile side by side, show their progress, and end with the failures and the counts.
 
+A stage is a target with its parameters, such as ``unit TIER=quick``, which has the name ``unit-quick``.
 Each stage's output goes to a log. A failed stage does not stop the others, so that one run shows every failure.
 """
 
@@ -58,13 +59,15 @@ def quote_failure(log: str) -> str:
 class Stage:
     """A target of the Makefile that is running or has ended."""
 
-    def __init__(self, name: str, make: list[str]) -> None:
+    def __init__(self, arguments: str, make: list[str]) -> None:
         """Start the target."""
-        self.name = name
-        self.log = _LOGS / f"{name}.log"
+        self.arguments = arguments
+        self.name = "-".join(word.rpartition("=")[2] for word in arguments.split())
+        self.log = _LOGS / f"{self.name}.log"
         self.started = time.monotonic()
+        command = [*make, *arguments.split()]
         with self.log.open("wb") as output:
-            self.process = subprocess.Popen([*make, name], stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+            self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
 
     def read_log(self) -> str:
         return self.log.read_text(encoding="utf-8", errors="replace")
@@ -122,7 +125,9 @@ def print_summary(stages: list[Stage], failed: list[Stage]) -> None:
         counts += count_tests(stage.read_log())
     print(f"Tests: {counts['passed']} passed, {counts['failed']} failed, {counts['skipped']} skipped")
     if failed:
-        print(f"FAILED. To repeat the failed stages: make {' '.join(stage.name for stage in failed)}")
+        print("FAILED. To repeat the failed stages:")
+    for stage in failed:
+        print(f"    make {stage.arguments}")
 
 
 def main() -> int:

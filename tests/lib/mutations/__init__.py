@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Plant small faults in the code that guards keys, and list those that no quick test notices (``make mutations``).
+"""Plant small faults in the code that guards keys, and list those that no unit test notices (``make mutations``).
 
 mutmut and cosmic-ray do not fit. cosmic-ray rewrites the checkout's files, and starts one fixed test command for each
 fault. mutmut runs a copy of the tree, and derives a module's name from its path, but the tests import

@@ -23,6 +23,7 @@ from mutations.trials import Outcome, Trials
 
 _MAP = Path(".build/mutations/map")
 _TOLERATED_SHARE = 5 / 150
+_TIERS = ("--tier=quick", "--tier=system")
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -50,7 +51,7 @@ def draw_sample(population: Sequence[Mutant], arguments: argparse.Namespace) -> 
 
 
 def list_test_files(parts: Sequence[str]) -> list[str]:
-    """Return the files whose quick tests may notice a fault, and whose paths contain one of these parts."""
+    """Return the files whose tests may notice a fault, and whose paths contain one of these parts."""
     paths = sorted(Path("tests/unit").rglob("test_*.py"))
     related = [str(path) for path in paths if not any(map(path.is_relative_to, targets.UNRELATED_TESTS))]
     return [file for file in related if any(part in file for part in parts)]
@@ -65,7 +66,7 @@ def update_map(
     if not stale:
         return
     print(f"Tracing {len(stale)} files of tests. A test that fails now is not used.", flush=True)
-    options = ["-q", "--tier=quick", *stale]
+    options = ["-q", *_TIERS, *stale]
     tracer = Tracer(population, reach_map, stale)
     process = multiprocessing.get_context("fork").Process(target=pytest.main, args=(options, [tracer]))
     process.start()
@@ -102,7 +103,7 @@ def try_mutants(
             report(Outcome(mutant, None, 0, 0, 0.0))
         return outcomes
     with tempfile.TemporaryDirectory(prefix="mutations-") as directory:
-        options = ["-qq", "--exitfirst", "--tb=line", "--tier=quick", f"--basetemp={directory}/tests", *files]
+        options = ["-qq", "--exitfirst", "--tb=line", *_TIERS, f"--basetemp={directory}/tests", *files]
         pytest.main(options, [Trials(reaching, neighbours, budget, report)])
     if len(outcomes) < len(sample):
         sys.exit("The run has stopped before its last mutant.")

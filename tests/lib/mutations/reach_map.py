@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Which quick tests reach which mutants: one JSON file for each file of tests.
+"""Which unit tests reach which mutants: one JSON file for each file of tests.
 
 The files have only relative paths and digests, so they can be copied to another checkout.
 """

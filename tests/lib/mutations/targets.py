@@ -47,7 +47,7 @@ TARGETS = (
     f"{_CONTROLLER}/_oversight/status/status_data.py",
 )
 
-#: Directories of quick tests that are about other code. Leaving them out saves time, and can only add survivors.
+#: Directories of unit tests that are about other code. Leaving them out saves time, and can only add survivors.
 UNRELATED_TESTS = (
     "tests/unit/plugins/filter",
     "tests/unit/plugins/module_utils/_base",

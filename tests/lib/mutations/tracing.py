@@ -34,7 +34,7 @@ class Tracer:
         self._tests: list[TracedTest] = []
 
     def pytest_collection_finish(self, session: pytest.Session) -> None:
-        """Install the probes, and save the files that have no quick test."""
+        """Install the probes, and save the files that have no unit test."""
         for path in {mutant.path for mutant in self._mutants}:
             self._probes.install(path, planting.import_target(path))
         if not session.testsfailed:

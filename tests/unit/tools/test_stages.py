@@ -33,12 +33,13 @@ def test_a_successful_run_names_what_it_left_out(tmp_path):
 
 
 def test_a_failed_stage_fails_the_run_but_not_the_next_stage(tmp_path):
-    result = run_stages(tmp_path, "bad", "good")
+    result = run_stages(tmp_path, "bad TIER=quick", "good")
 
     assert result.returncode == 1
     assert "the cause" in result.stdout
     assert "Tests: 5 passed, 3 failed, 1 skipped" in result.stdout
-    assert result.stdout.endswith("make bad\n")
+    assert "bad-quick: FAILED" in result.stdout
+    assert result.stdout.endswith("make bad TIER=quick\n")
 
 
 @pytest.mark.parametrize(

@@ -4,25 +4,55 @@
 
 import os
 import re
+import shlex
 import subprocess
 import sys
 
 import pytest
 import yaml
+from harness import durations, tiers_plugin
 from harness.prerequisites import CHECKOUT
 
 UNIT_TESTS = """
 import pytest
 
-def test_plain(): pass
+def test_new(): pass
 
-@pytest.mark.system
 def test_slow(): pass
 
-@pytest.mark.system(except_first=1)
+@pytest.mark.guard
+def test_guard(): pass
+
+@pytest.mark.needs("openssl-3.6")
+def test_download(): pass
+
 @pytest.mark.full(except_first=2)
 @pytest.mark.parametrize("case", "abc")
 def test_matrix(case): pass
+"""
+DURATIONS = f"""\
+test_unit.py::test_guard 9
+test_unit.py::test_matrix {durations.BUDGET * 0.6}
+test_unit.py::test_slow 9
+"""
+TIMED_TESTS = f"""
+import time
+import pytest
+
+@pytest.fixture(scope="module")
+def server(): time.sleep({durations.BUDGET * 1.5})
+
+@pytest.fixture(scope="session")
+def keys(): time.sleep({durations.BUDGET * 1.5})
+
+def test_first_user(server): pass
+
+def test_second_user(server): pass
+
+def test_cheap(keys): pass
+
+@pytest.mark.parametrize("case", "abc")
+def test_matrix(case): time.sleep({durations.BUDGET * 0.5})
 """
 INTEGRATION_TESTS = """
 import pytest
@@ -32,45 +62,71 @@ def test_server(server): pass
 """
 
 
+def write_files(directory, files):
+    for name, text in files.items():
+        path = directory / "tests" / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+
+
+def run_pytest(directory, *arguments):
+    command = [sys.executable, "-m", "pytest", "-p", "harness.tiers_plugin", "-q", "-W", "ignore", *arguments]
+    environment = {**os.environ, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    return subprocess.check_output(command, cwd=directory, env=environment, text=True)
+
+
+def list_stages(pattern):
+    """Return the stages in the Makefile's lists whose names match."""
+    makefile = (CHECKOUT / "Makefile").read_text().replace("\\\n", " ")
+    return shlex.split(" ".join(re.findall(rf"^(?:{pattern})_stages := (.+)$", makefile, re.MULTILINE)))
+
+
 @pytest.mark.parametrize(
     ("arguments", "expected"),
     [
-        ("--tier quick", "plain matrix[a]"),
-        ("--tier system", "slow matrix[b] server[new]"),
+        ("--tier quick", "new guard matrix[a]"),
+        ("--tier system", "slow download matrix[b] server[new]"),
         ("--tier full", "matrix[c] server[old]"),
         ("--tier full -k matrix[c]", "matrix[c]"),
-        ("", "plain slow matrix[a] matrix[b] matrix[c] server[old] server[new]"),
+        ("", "new slow guard download matrix[a] matrix[b] matrix[c] server[old] server[new]"),
     ],
 )
-def test_directory_and_markers_assign_the_tier(tmp_path, arguments, expected):
-    for name, text in (("unit", UNIT_TESTS), ("integration", INTEGRATION_TESTS)):
-        directory = tmp_path / "tests" / name
-        directory.mkdir(parents=True)
-        (directory / f"test_{name}.py").write_text(text)
-    command = [sys.executable, "-m", "pytest", "-p", "harness.tiers_plugin", "--collect-only", "-q", *arguments.split()]
-    environment = {**os.environ, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+def test_durations_directories_and_markers_assign_the_tier(tmp_path, arguments, expected):
+    tests = {"unit/test_unit.py": UNIT_TESTS, "integration/test_integration.py": INTEGRATION_TESTS}
+    write_files(tmp_path, {**tests, "durations.txt": DURATIONS})
 
-    output = subprocess.check_output(command, cwd=tmp_path, env=environment, text=True)
+    output = run_pytest(tmp_path, "--collect-only", *arguments.split())
 
     assert sorted(re.findall(r"::test_(\S+)", output)) == sorted(expected.split())
 
 
-def test_the_workflow_runs_every_stage():
-    makefile = (CHECKOUT / "Makefile").read_text()
-    full_stages = re.search(r"^full_stages := (.+)$", makefile, re.MULTILINE)[1].split()
-    jobs = yaml.safe_load((CHECKOUT / ".github/workflows/ci.yml").read_text())["jobs"]
-    targets = " ".join(jobs["test"]["strategy"]["matrix"]["targets"]).split()
+def test_a_recording_replaces_the_entries_of_its_files_and_drops_those_of_deleted_ones(tmp_path):
+    former = "test_timed.py::test_cheap 9\ntest_other.py::test_slow 9\ntest_deleted.py::test_slow 9\n"
+    write_files(tmp_path, {"unit/test_timed.py": TIMED_TESTS, "unit/test_other.py": "", "durations.txt": former})
 
-    assert {"test", "test-fresh", "test-system", *full_stages} <= set(targets)
+    run_pytest(tmp_path, "--record-durations", "tests/unit/test_timed.py")
+
+    slow = {f"test_timed.py::test_{name}" for name in ("first_user", "second_user", "matrix")}
+    assert set(durations.read_durations(tmp_path)) == {*slow, "test_other.py::test_slow"}
+
+
+def test_the_workflow_runs_every_stage():
+    jobs = yaml.safe_load((CHECKOUT / ".github/workflows/ci.yml").read_text())["jobs"]
+    targets = {target.partition(" FRESH_USERS=")[0] for target in jobs["test"]["strategy"]["matrix"]["targets"]}
+
+    assert targets == {"test", "test-system", "dist", *list_stages("full")}
+
+
+@pytest.mark.parametrize("target", ["lint", "unit", "unit-host"])
+def test_every_tier_of_a_target_is_a_stage(target):
+    assert {f"{target} TIER={tier}" for tier in tiers_plugin.TIERS} <= set(list_stages("quick|system|full"))
 
 
 def test_every_molecule_scenario_is_in_a_tier():
-    makefile = (CHECKOUT / "Makefile").read_text()
-    stages = " ".join(re.findall(r"^\w+_stages := (.+)$", makefile, re.MULTILINE)).split()
-    scenarios = [path.parent.name.replace("_", "-") for path in CHECKOUT.glob("molecule/*/molecule.yml")]
+    scenarios = [path.parent.name for path in CHECKOUT.glob("molecule/*/molecule.yml")]
 
     assert scenarios
-    assert {f"molecule-{name}" for name in scenarios} <= set(stages)
+    assert {f"molecule SCENARIO={name}" for name in scenarios} <= set(list_stages("quick|system|full"))
 
 
 def test_wine_runs_the_pytest_command_of_the_windows_job():
