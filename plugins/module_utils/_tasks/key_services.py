@@ -12,16 +12,12 @@ An error in one key's options or files is reported in its row, and does not affe
 
 from __future__ import annotations
 
-import contextlib
 from dataclasses import replace
-from functools import partial
 from typing import TYPE_CHECKING
 
 from .._base import receipt_files
 from .._base.errors import KeyopsError
 from .._base.host_task import AnyFlowResult, FlowResult, HostTask
-from .._base.locations.batches import StoreContext
-from .._base.locations.location import KeyLocation
 from .._lifecycle.rotation import served_notes, service_commands, service_updates
 from .._lifecycle.rotation.served_notes import ServedNote
 from .._protocol import key_services as protocol
@@ -111,9 +107,7 @@ def _confirm(task: _Task, state_dir: str) -> FlowResult[None, protocol.Confirmat
     # Not at the top: most runs notify no service.
     from .._lifecycle.rotation import service_checks
 
-    with contextlib.ExitStack() as stack:
-        open_store = partial(_open_store, state_dir, stack)
-        rows = service_checks.confirm(task.params["keys"], task.read_relay(protocol.CONFIRM), open_store, state_dir)
+    rows = service_checks.confirm(task.params["keys"], task.read_relay(protocol.CONFIRM), _open_store, state_dir)
     return FlowResult(False, rows)
 
 
@@ -126,9 +120,7 @@ def _restore(task: _Task, state_dir: str) -> FlowResult[protocol.UpdateReply, pr
     failed_rows = {}
     for item in task.params["keys"]:
         try:
-            with contextlib.ExitStack() as stack:
-                open_store = partial(_open_store, state_dir, stack)
-                service_checks.restore(item, versions[item["key"]], open_store, state_dir)
+            service_checks.restore(item, versions[item["key"]], _open_store, state_dir)
         except KeyopsError as error:
             failed_rows[item["key"]] = service_updates.build_failed_row(item, error)
 
@@ -137,9 +129,9 @@ def _restore(task: _Task, state_dir: str) -> FlowResult[protocol.UpdateReply, pr
     return replace(updated, changed=True, results=rows)
 
 
-def _open_store(state_dir: str, stack: contextlib.ExitStack, item: protocol.KeyItem) -> RestoringStore:
-    """Open the store of a key that its services have rejected."""
+def _open_store() -> RestoringStore:
+    """Open the store of key files, the only one that can undo a switch."""
     # Not at the top: most runs restore nothing.
-    from .._stores.openers import restoring
+    from .._stores.files.restoring import FileRestore
 
-    return restoring.open_store(KeyLocation.of_item(item).kind, StoreContext([item], state_dir, False, stack))
+    return FileRestore()

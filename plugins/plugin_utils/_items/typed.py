@@ -22,10 +22,6 @@ from ...module_utils._base.errors import OptionError
 from ...module_utils._base.formats.names import join_first
 from ...module_utils._base.messages import Message
 from ...module_utils._protocol.common import ArgumentSpec
-
-# Every action and filter that reads keys imports this file, and so knows the kinds of all registered stores.
-# pylint: disable-next=unused-import
-from ...module_utils._stores import registry  # noqa: F401
 from . import typed_values
 
 #: The maximum number of errors in one message.

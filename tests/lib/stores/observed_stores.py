@@ -7,7 +7,6 @@
 from __future__ import annotations
 
 import hashlib
-import json
 import re
 from pathlib import Path
 
@@ -16,8 +15,6 @@ from faults import durable_steps
 from guarded.bench import Bench
 from hsm import tokens
 from simulation import age_format
-
-from stores import toy_store
 
 #: Keys are compared by this many digits of their ID, which is what a token shows.
 ID_DIGITS = 40
@@ -121,20 +118,3 @@ class Tokens(Files):
 
     def list_all(self) -> set[str]:
         return {key_id for _label, key_id in self._list_keys()}
-
-
-class Toys(Files):
-    def __init__(self, bench: Bench) -> None:
-        super().__init__(bench)
-        self.item = {"key": "toy:mail"}
-
-    def _read(self) -> dict[str, str]:
-        path = self.bench.host.folder / "state" / toy_store.FILE_NAME
-        texts = json.loads(path.read_text()) if path.exists() else {}
-        return {location: _identify_pem(text.encode()) for location, text in texts.items()}
-
-    def list_in_use(self) -> list[str]:
-        return [key_id for location, key_id in self._read().items() if location == "toy:mail"]
-
-    def list_all(self) -> set[str]:
-        return set(self._read().values())

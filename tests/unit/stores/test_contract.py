@@ -19,14 +19,11 @@ from faults import durable_steps
 from guarded.bench import Bench
 from hsm import devices
 from plays import story
-from stores import toy_store
 from stores.observed_devices import Devices
-from stores.observed_stores import ID_DIGITS, AgeIdentities, Files, Tokens, Toys
+from stores.observed_stores import ID_DIGITS, AgeIdentities, Files, Tokens
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.inspection.store import InspectingStore
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import contract
 
 CASES = [
     (Files, "key_agreement"),
@@ -34,7 +31,6 @@ CASES = [
     (AgeIdentities, "key_agreement"),
     (Tokens, "key_agreement"),
     (Tokens, "authentication"),
-    (Toys, "authentication"),
 ]
 #: Of the durable steps of each task, the run is killed after none, after some, or after each.
 STRIDES = [
@@ -240,12 +236,11 @@ def _bench(tmp_path: Path, monkeypatch, people):
 @pytest.mark.parametrize("stride", STRIDES)
 @pytest.mark.parametrize(("kind", "usage"), CASES)
 def test_the_lifecycle(bench, kind, usage, stride):
-    with toy_store.registered():
-        lifecycle = Lifecycle(kind(bench), usage, stride)
-        key_id = lifecycle.rotate(lifecycle.generate())
-        lifecycle.remove(key_id)
-        if lifecycle.is_archived:
-            lifecycle.recover(key_id)
+    lifecycle = Lifecycle(kind(bench), usage, stride)
+    key_id = lifecycle.rotate(lifecycle.generate())
+    lifecycle.remove(key_id)
+    if lifecycle.is_archived:
+        lifecycle.recover(key_id)
 
 
 @pytest.mark.system
@@ -267,9 +262,13 @@ def test_the_lifecycle_on_a_device(bench, tmp_path, start_device, usage, algorit
             store.check_decrypts(certificate)
 
 
-def test_one_class_can_implement_every_protocol():
-    protocols = [kind for kind in contract.ReversibleKeyStore.__mro__ if kind.__module__.endswith(".store")]
-    protocols.append(InspectingStore)
-    methods = [name for protocol in protocols for name in vars(protocol) if not name.startswith("_")]
-    assert len(protocols) == 7
-    assert sorted(methods) == sorted(set(methods))
+@pytest.mark.parametrize(
+    ("kind", "option"),
+    [(Tokens, {"passphrase": "a long passphrase"}), (Tokens, {"mode": "0640"}), (Files, {"pin": "123456"})],
+)
+def test_an_option_without_the_capability_is_refused(bench, kind, option):
+    store = kind(bench)
+    result = bench.run("private_key", {"keys": [{**store.item, "usage": "signature", **option}]})
+    assert result["error_class"] == "OptionError"
+    assert f"{next(iter(option))}: applies only to" in result["msg"]
+    assert store.list_all() == set()

@@ -6,15 +6,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from guarded.bench import Bench
 from harness.ordinary_user import drop_unreadable_ssh_findings
 from plays import story
-from stores import toy_store
-from stores.observed_stores import ID_DIGITS, Files, Tokens, Toys
+from stores.observed_stores import ID_DIGITS, Files, Tokens
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.filter.retired_keys import retired_keys
@@ -70,8 +68,7 @@ class Host:
         return self.bench.succeed("key_compromise", reason="stolen", key_ids=[key_id], **searched, **self.groups)
 
     def check_retirement(self) -> dict:
-        waived = [self.item["key"]] if self.item.get("destroy_unarchived") else []
-        options = {"host": "mail1", "reason": "replaced", "found": self.search(), "expendable": waived}
+        options = {"host": "mail1", "reason": "replaced", "found": self.search(), "expendable": []}
         return self.bench.run("host_retirement", {**options, **self.groups})
 
     def retire(self) -> dict:
@@ -89,14 +86,13 @@ def _people(tmp_path_factory):
 
 
 @pytest.fixture(name="bench")
-def _bench(tmp_path: Path, people) -> Iterator[Bench]:
-    with toy_store.registered():
-        yield Bench(tmp_path, people)
+def _bench(tmp_path: Path, people) -> Bench:
+    return Bench(tmp_path, people)
 
 
-@pytest.mark.parametrize("kind", [Toys, Tokens, pytest.param(Files, marks=pytest.mark.system)])
+@pytest.mark.parametrize("kind", [Tokens, pytest.param(Files, marks=pytest.mark.system)])
 def test_successor_and_predecessor_are_audited_reported_as_stolen_and_retired(bench, kind):
-    host = Host(kind(bench), archive=kind is not Toys)
+    host = Host(kind(bench))
     old_id = host.rotate()
     next_id = host.add_successor()
     (in_use,) = host.store.list_in_use()
@@ -109,9 +105,6 @@ def test_successor_and_predecessor_are_audited_reported_as_stolen_and_retired(be
         assert key_id[:16] in " ".join(theft["left"])
     assert host.audit() == {("KL043", old_id), ("KL043", next_id)}
 
-    if not host.item["archive"]:
-        assert next_id[:16] in host.check_retirement()["msg"]
-        host.item["destroy_unarchived"] = True
     host.retire()
     assert host.store.list_all() == set()
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import posixpath
 import re
+from abc import ABC, abstractmethod
 from collections.abc import Mapping
 from dataclasses import dataclass
 from urllib.parse import unquote
@@ -48,15 +49,15 @@ def build_rotation_base(path: str, rotation_dir: str | None) -> str:
 
 
 @dataclass(frozen=True)
-class StoreKind:
-    """A kind of key store whose locations have the form ``SCHEME:NAME``. A subclass defines another form."""
+class StoreKind(ABC):
+    """A kind of key store. Its subclass defines the form of its locations."""
 
     name: str
     capabilities: Capabilities
 
+    @abstractmethod
     def matches(self, text: str) -> bool:
         """Return whether a location is of this kind; it may still be malformed."""
-        return text.lower().startswith(f"{self.name}:")
 
     def normalize(self, text: str) -> str:
         """Return the spelling in which a location is stored."""
@@ -121,14 +122,6 @@ class StoreKind:
     def is_named_after(self, text: str, key_id: str) -> bool:
         """Return whether a location has the form that ``locate_predecessor`` returns for this key."""
         return self.get_name(text).endswith(build_predecessor_name("", key_id))
-
-    def describe_key(self) -> str:
-        """Return a generic name for keys of this kind, for a message that must not quote a key's location."""
-        return f"a key in a {self.name} store"
-
-    def explain_unsupported(self, operation: str) -> KeyReferenceError:
-        """Return the error for an operation that the store lacks, such as "archived"."""
-        return KeyReferenceError(f"key: a key in a {self.name} store cannot be {operation}; use another kind of store")
 
 
 class _Files(StoreKind):
@@ -245,9 +238,6 @@ class _Tokens(StoreKind):
             return False
         return all(getattr(wanted, name) in (None, getattr(actual, name)) for name in self._SELECTING_ATTRIBUTES)
 
-    def describe_key(self) -> str:
-        return "a key on a token (pkcs11: URI)"
-
 
 FILE = _Files(
     "file",
@@ -270,7 +260,7 @@ TOKEN = _Tokens(
 )
 
 #: A location has the first kind that matches it. Tasks process kinds in this order too, since tokens refuse most often.
-KINDS: list[StoreKind] = [TOKEN, AGE, FILE]
+KINDS: tuple[StoreKind, ...] = (TOKEN, AGE, FILE)
 
 
 @dataclass(frozen=True)

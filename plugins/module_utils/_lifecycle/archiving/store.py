@@ -5,11 +5,12 @@
 
 from __future__ import annotations
 
+from abc import abstractmethod
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from itertools import chain
-from typing import TYPE_CHECKING, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Protocol
 
 from ..._base import receipt_files
 from ..._base.host_task import HostTask
@@ -53,13 +54,14 @@ class FurtherKeys:
     uses_unsupported_key: bool = False
 
 
-@runtime_checkable
 class SealingStore(Protocol):
-    """A store whose keys can be archived. A subclass needs only ``examine_key`` and ``seal``."""
+    """A store whose keys can be archived."""
 
+    @abstractmethod
     def examine_key(self, item: KeyItem, missing_ok: bool) -> KeyFacts | None:
         """Return a key's public facts. If it is missing, return None with ``missing_ok``, or else raise KeyNotFound."""
 
+    @abstractmethod
     def seal(self, job: SealingJob) -> RelayedKey:
         """Encrypt a key to the recovery groups and answer its challenge; raise StateError if it has been replaced."""
 
@@ -79,21 +81,21 @@ class SealingStore(Protocol):
         """Answer a key's challenge. A store overrides this if it has keys that it does not release."""
         return self.seal(job)["possession"]
 
+    @abstractmethod
     def load_unsealable_key(self, item: KeyItem) -> object:
         """Return a refused signing key as an object that signs, for the signing register; None if it cannot sign."""
-        return None
 
+    @abstractmethod
     def examine_certificates(self) -> Findings:
         """Return the certificates that the store has with the examined keys. They are usage evidence for all keys."""
-        return Findings()
 
     def examine_further_keys(self, item: KeyItem, expected: Collection[str]) -> FurtherKeys:
         """Return the other keys that an item covers. ``expected`` has the locations of archived keys."""
         return FurtherKeys()
 
+    @abstractmethod
     def examine_predecessors(self, item: KeyItem) -> Iterable[tuple[str, str]]:
         """Return the location and ID of each key that a rotation has left; report an unreadable one."""
-        return ()
 
 
 #: The last argument is whether the store itself may be missing, because an earlier task would have created it.

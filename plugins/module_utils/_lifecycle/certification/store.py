@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Protocol
 
 from ..._base.errors import KeyNotFound, KeyopsError, PossessionNotProven
 from ..._base.messages import Message
@@ -81,7 +81,6 @@ class ProvingKey(ABC):
         raise PossessionNotProven(f"key {key_id}: its store cannot answer a challenge")
 
 
-@runtime_checkable
 class ProvingStore(Protocol):
     """A store whose keys can be certified. No key is changed. A subclass needs only the abstract method."""
 

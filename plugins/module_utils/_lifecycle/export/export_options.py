@@ -151,8 +151,6 @@ def _read_spec(item: ExportItem) -> ExportSpec:
                 "key: a key on a token never leaves it in plaintext, so it cannot be exported. If it is a decryption "
                 "key, archive it, and recover it into the other token"
             )
-        if location.file is None:
-            raise location.kind.explain_unsupported("exported")
     _check_windows_provider(item)
     if item["format"] == "token":
         return _read_token_spec(item)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from abc import abstractmethod
 from collections.abc import Collection, Hashable, Sequence
 from dataclasses import dataclass, field
-from typing import Optional, Protocol, runtime_checkable
+from typing import Optional, Protocol
 
 from ..._base.algorithms import DEFAULT_BY_USAGE
 from ..._base.fs import safe_files
@@ -143,7 +143,6 @@ class PlannedAction:
 AppliedDecision = tuple[PlannedAction, Optional[ExistingKey]]
 
 
-@runtime_checkable
 class GeneratingStore(Protocol):
     """A store in which keys are generated and removed. Only ``apply_decisions`` may create or destroy a key.
 

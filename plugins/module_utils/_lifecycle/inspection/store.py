@@ -1,17 +1,14 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What private_key_info needs from a key store, and the values that a store returns.
-
-A registered store need not implement the protocol: rotating_stores.py inspects any store whose keys can be rotated.
-"""
+"""What private_key_info needs from a key store, and the values that a store returns."""
 
 from __future__ import annotations
 
 from abc import abstractmethod
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
-from typing import Protocol, runtime_checkable
+from typing import Protocol
 
 from ..._base.errors import KeyopsError
 from ..._base.model import KeyFacts
@@ -92,7 +89,6 @@ class Inspection:
     problems: list[str] = field(default_factory=list)
 
 
-@runtime_checkable
 class InspectingStore(Protocol):
     """A store whose keys the audit, a compromise and a retirement can see."""
 

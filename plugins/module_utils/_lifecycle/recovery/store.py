@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Protocol, runtime_checkable
+from typing import Protocol
 
 from ..._base.model import PrivateKey
 from ..._custody.release.approved_keys import RecoveredKey
@@ -48,7 +48,6 @@ class KeyToInstall:
         return self.recovered.key
 
 
-@runtime_checkable
 class InstallingStore(Protocol):
     """A store into which keys can be recovered. A subclass needs only ``is_installed`` and ``install``.
 

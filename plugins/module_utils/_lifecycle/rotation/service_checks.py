@@ -42,8 +42,8 @@ _FIRST_TIMEOUT = 5
 #: For how long it only warns.
 _FIRST_GRACE = datetime.timedelta(days=1)
 
-#: Opens the store of a key that can be restored.
-StoreOpener = Callable[[KeyItem], RestoringStore]
+#: Opens the store whose keys can be restored.
+StoreOpener = Callable[[], RestoringStore]
 
 
 @dataclass(frozen=True)
@@ -237,7 +237,7 @@ def _find_previous(key: ServedKey, open_store: StoreOpener, state_dir: str) -> P
     if not KeyLocation.of_item(item).capabilities.can_restore_previous_key or key.usage not in SIGNING:
         raise StateError("only signing keys in files are restored")
 
-    previous_key = key_restore.find_previous(open_store(item), item, state_dir)
+    previous_key = key_restore.find_previous(open_store(), item, state_dir)
     if previous_key:
         return _describe(previous_key.key_id, previous_key.certificates)
 
@@ -277,7 +277,7 @@ def restore(item: KeyItem, version: str, open_store: StoreOpener, state_dir: str
         note = served_notes.read(state_dir, item["key"]) or ServedNote("", "")
         served_notes.write(state_dir, item["key"], replace(note, version=version, pending=True, announced=""))
         if previous["key_id"] != key.key_id:
-            key_restore.restore(open_store(item), item, state_dir)
+            key_restore.restore(open_store(), item, state_dir)
             if item["certificate"]:
                 path = build_successor_name(rotation_files.build_base_path(item, "certificate"))
                 cause = f"{item['key']}: The next rotation installs the rejected certificate again"

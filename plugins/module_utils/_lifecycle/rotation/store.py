@@ -14,7 +14,7 @@ from __future__ import annotations
 from abc import abstractmethod
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
-from typing import Protocol, runtime_checkable
+from typing import Protocol
 
 from ..._base import messages
 from ..._base.algorithms import NONSIGNING, can_only_sign
@@ -142,7 +142,6 @@ class Rotation:
         return "current" if self.current else "missing"
 
 
-@runtime_checkable
 class RotatingStore(Protocol):
     """A store whose keys can be replaced with successors. A check raises a KeyopsError, and changes nothing."""
 
@@ -193,6 +192,7 @@ class RotatingStore(Protocol):
         """Return whether the key in use would remain as a predecessor after a switch."""
         return True
 
+    @abstractmethod
     def check_replaceable(self, rotation: Rotation, current: StoredKey) -> None:
         """Raise FileError or OptionError if no successor could replace the key in use."""
 
@@ -200,21 +200,22 @@ class RotatingStore(Protocol):
         """Return why the successor must wait, or None. Unlike a failed check, that does not stop other keys."""
         return None
 
+    @abstractmethod
     def find_loss(self, rotation: Rotation, current: StoredKey) -> Loss | None:
         """Return why the successor, which may not exist yet, is less usable than the key in use; or None.
 
         Unlike an obstacle, a loss leaves the switch possible. The controller asks for it if the key cannot stay.
         """
-        return None
 
+    @abstractmethod
     def check_successor(self, rotation: Rotation, successor: StoredKey) -> None:
         """Check that this successor can be activated."""
-        self.validate_rotated_key(rotation, successor)
 
     def prepare_successor(self, rotation: Rotation, current: StoredKey, successor: StoredKey) -> None:
         """Give the successor the form and the permissions that services expect of the key."""
         return
 
+    @abstractmethod
     def complete_activation(self, rotation: Rotation, switch: PendingSwitch) -> None:
         """Do what remains once the successor is in use, such as removing it from the successor's location."""
 
@@ -229,7 +230,6 @@ class RestoreItem(RotationPaths):
     passphrase: str | None
 
 
-@runtime_checkable
 class RestoringStore(Protocol):
     """A store that can undo a switch. Its kind has the capability ``can_restore_previous_key``."""
 

@@ -24,7 +24,7 @@ def parse_path(text: str) -> KeyReference:
     """Parse the reference of a key file; raise KeyReferenceError unless it is the absolute path of a file."""
     location = KeyLocation.parse(text)
     if location.file is None:
-        raise KeyReferenceError(f"key: {location.kind.describe_key()} cannot be used here; give an absolute file path")
+        raise KeyReferenceError("key: a key on a token (pkcs11: URI) cannot be used here; give an absolute file path")
     pkcs12_match = _PKCS12_REFERENCE.fullmatch(text)
     if pkcs12_match and pkcs12_match[2]:
         raise KeyReferenceError(

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from contextlib import ExitStack
 from typing import Any, Optional
 
-from ..._base.locations.location import AGE, FILE, TOKEN, StoreKind
+from ..._base.locations.location import TOKEN, StoreKind
 from ..._protocol.data_recovery import KeyItem
 
 #: Takes items by option name, the directory with the locks or None, and a stack that closes the store. Returns each
@@ -18,13 +18,12 @@ KeyLoader = Callable[[Mapping[str, KeyItem], Optional[str], ExitStack], list[tup
 
 
 def choose_loader(kind: StoreKind) -> KeyLoader:
-    """Import and return the loader for one kind; raise KeyReferenceError if its keys cannot decrypt data."""
-    if kind in (FILE, AGE):
-        from ..files import decryption as files
-
-        return files.load_keys
+    """Import and return the loader for one kind."""
     if kind is TOKEN:
         from ..tokens import decryption as tokens
 
         return tokens.load_keys
-    raise kind.explain_unsupported("used to decrypt data")
+
+    from ..files import decryption as files
+
+    return files.load_keys

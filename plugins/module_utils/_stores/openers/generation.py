@@ -5,20 +5,13 @@
 
 from __future__ import annotations
 
-from typing import cast
-
 from ..._base.locations.batches import StoreContext
-from ..._base.locations.location import AGE, FILE, TOKEN, StoreKind
+from ..._base.locations.location import AGE, TOKEN, StoreKind
 from ..._lifecycle.generation.store import GeneratingStore
-from .. import registry
 
 
 def open_store(kind: StoreKind, context: StoreContext) -> GeneratingStore:
-    """Return the store of this kind; raise KeyReferenceError if its keys cannot be generated."""
-    if kind is FILE:
-        from ..files.generation import FileStorage
-
-        return FileStorage(context)
+    """Return the store of this kind."""
     if kind is TOKEN:
         from ..tokens.generation import TokenStorage
 
@@ -27,4 +20,7 @@ def open_store(kind: StoreKind, context: StoreContext) -> GeneratingStore:
         from ..age.generation import AgeStorage
 
         return AgeStorage(context)
-    return cast(GeneratingStore, registry.open_store(kind, context, GeneratingStore, "generated"))
+
+    from ..files.generation import FileStorage
+
+    return FileStorage(context)

@@ -8,10 +8,9 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from ..._base.locations.batches import StoreContext, group_by_kind
-from ..._base.locations.location import AGE, FILE, TOKEN, KeyLocation, StoreKind
+from ..._base.locations.location import AGE, TOKEN, KeyLocation, StoreKind
 from ..._lifecycle.inspection.store import InspectingStore
 from ..._protocol.private_key_info import KeyItem, TokenItem
-from .. import registry
 
 
 def group_items(items: Sequence[KeyItem], tokens: Sequence[TokenItem]) -> dict[StoreKind, list[KeyItem]]:
@@ -23,14 +22,10 @@ def group_items(items: Sequence[KeyItem], tokens: Sequence[TokenItem]) -> dict[S
 def open_store(
     kind: StoreKind, context: StoreContext, tokens: Sequence[TokenItem], near_keys: Collection[str] = ()
 ) -> InspectingStore:
-    """Return the store of this kind; raise KeyReferenceError if its keys cannot be inspected.
+    """Return the store of this kind.
 
     ``near_keys`` has the locations of the items on whose tokens all keys are reported.
     """
-    if kind is FILE:
-        from ..files.inspection import FileInspection
-
-        return FileInspection()
     if kind is TOKEN:
         from ..tokens.inspection import TokenInspection
 
@@ -39,14 +34,7 @@ def open_store(
         from ..age.inspection import AgeInspection
 
         return AgeInspection()
-    return _open_registered_store(kind, context)
 
+    from ..files.inspection import FileInspection
 
-def _open_registered_store(kind: StoreKind, context: StoreContext) -> InspectingStore:
-    from ..._lifecycle.inspection.rotating_stores import RotatingStoreInspection
-    from ..._lifecycle.rotation.store import RotatingStore
-
-    store = registry.open_store(kind, context, (InspectingStore, RotatingStore), "inspected")
-    if isinstance(store, InspectingStore):
-        return store
-    return RotatingStoreInspection(store, context.state_dir)
+    return FileInspection()

@@ -6,17 +6,12 @@
 from __future__ import annotations
 
 from ..._base.locations.batches import StoreContext
-from ..._base.locations.location import AGE, FILE, TOKEN, StoreKind
+from ..._base.locations.location import AGE, TOKEN, StoreKind
 from ..._lifecycle.recovery.store import InstallingStore, UnwrappingStore
-from .. import registry
 
 
 def open_store(kind: StoreKind, context: StoreContext) -> InstallingStore:
     """Import and open the store of one kind."""
-    if kind is FILE:
-        from ..files.installation import FileTargets
-
-        return FileTargets()
     if kind is AGE:
         from ..age.installation import IdentityTargets
 
@@ -25,16 +20,16 @@ def open_store(kind: StoreKind, context: StoreContext) -> InstallingStore:
         from ..tokens.installation import TokenTargets
 
         return TokenTargets(context)
-    store: InstallingStore = registry.open_store(kind, context, InstallingStore, "recovered")
-    return store
+
+    from ..files.installation import FileTargets
+
+    return FileTargets()
 
 
 def open_destination(kind: StoreKind, context: StoreContext) -> UnwrappingStore | None:
-    """Check that keys can be recovered into a store, and return it if it adds an ephemeral key to the request."""
+    """Return the store that adds an ephemeral key to a recovery request, after checking it. Only a token does."""
     if kind is TOKEN:
         from ..tokens.request_key import TargetToken
 
         return TargetToken(context)
-    if kind not in (FILE, AGE):
-        open_store(kind, context)
     return None

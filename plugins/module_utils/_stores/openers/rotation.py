@@ -6,17 +6,12 @@
 from __future__ import annotations
 
 from ..._base.locations.batches import StoreContext
-from ..._base.locations.location import AGE, FILE, TOKEN, StoreKind
+from ..._base.locations.location import AGE, TOKEN, StoreKind
 from ..._lifecycle.rotation.store import RotatingStore
-from .. import registry
 
 
 def open_store(kind: StoreKind, context: StoreContext) -> RotatingStore:
-    """Return the store of these items; raise KeyReferenceError if its keys cannot be rotated."""
-    if kind is FILE:
-        from ..files.rotation import FileRotation
-
-        return FileRotation(context)
+    """Return the store of these items."""
     if kind is TOKEN:
         from ..tokens.rotation import TokenRotation
 
@@ -25,4 +20,7 @@ def open_store(kind: StoreKind, context: StoreContext) -> RotatingStore:
         from ..age.rotation import AgeRotation
 
         return AgeRotation(context)
-    return registry.open_store(kind, context, RotatingStore, "rotated")
+
+    from ..files.rotation import FileRotation
+
+    return FileRotation(context)

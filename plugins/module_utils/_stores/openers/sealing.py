@@ -6,17 +6,12 @@
 from __future__ import annotations
 
 from ..._base.locations.batches import StoreContext
-from ..._base.locations.location import AGE, FILE, TOKEN, StoreKind
+from ..._base.locations.location import AGE, TOKEN, StoreKind
 from ..._lifecycle.archiving.store import SealingStore
-from .. import registry
 
 
 def open_store(kind: StoreKind, context: StoreContext, missing_ok: bool) -> SealingStore:
     """Import and open the store of one kind. With ``missing_ok``, a token need not be initialized yet."""
-    if kind is FILE:
-        from ..files.sealing import KeyFiles
-
-        return KeyFiles()
     if kind is AGE:
         from ..age.sealing import IdentityFiles
 
@@ -25,5 +20,7 @@ def open_store(kind: StoreKind, context: StoreContext, missing_ok: bool) -> Seal
         from ..tokens.sealing import TokenKeys
 
         return TokenKeys(context, missing_ok)
-    store: SealingStore = registry.open_store(kind, context, SealingStore, "archived")
-    return store
+
+    from ..files.sealing import KeyFiles
+
+    return KeyFiles()

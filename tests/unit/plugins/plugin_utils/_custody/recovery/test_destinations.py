@@ -8,7 +8,12 @@ from __future__ import annotations
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FileError, KeyExists, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
+    FileError,
+    KeyExists,
+    OptionError,
+    RequestMismatch,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
@@ -69,6 +74,15 @@ def test_one_unusable_destination_blocks_no_other_key(scene, name, options, erro
     assert [row["changed"] for row in result["results"]] == [True, False]
     assert list_logged_recoveries(scene) == [second["key_id"], first["key_id"]]
     assert not list((host.folder / "state" / "requests").iterdir())
+
+
+def test_a_request_for_a_file_does_not_allow_a_token(scene):
+    host, (first, _second) = lose_two_keys(scene)
+    request_id = approve(scene, host, [first])
+    on_token = {**first, "key": f"pkcs11:token=a;object=b?module-path={host.folder}/absent.so", "pin": "123456"}
+
+    with pytest.raises(RequestMismatch, match="to a file"):
+        host.run("key_recovery", request_id=request_id, keys=[on_token])
 
 
 def test_a_failed_write_blocks_no_other_key(scene, monkeypatch):
