@@ -426,10 +426,6 @@ class ArchiveExpires(VaultError):
     """The vault server is configured to delete objects automatically after some time."""
 
 
-class VaultTooOld(VaultError):
-    """Reserved: no server version is rejected."""
-
-
 class VaultFull(VaultUnavailable):
     """The vault has no space for another object."""
 

@@ -24,13 +24,6 @@ argument_specs:
             Required with other package managers.
         type: list
         elements: str
-      keyops_efs:
-        description: Ignored. The module data_recovery needs no further packages to decrypt EFS files.
-        type: bool
-      keyops_efs_packages:
-        description: Ignored.
-        type: list
-        elements: str
       __keyops_disks:  # under its own name, Ansible would evaluate every credential
         aliases: [keyops_disks]
         description: The host's LUKS volumes, as in C(disks) of the module disk_keys. See C(docs/how-to/disks-and-age.md).

@@ -71,12 +71,7 @@ TIMERS = {
 #: name: (manager, variables, what is asked for, or what the error says).
 HOSTS: dict[str, tuple[str, dict, list[str] | str]] = {
     # A value of the command line is a text: "false" means false.
-    # keyops_efs is accepted, and nothing more is needed.
-    "zypper": (
-        "zypper",
-        {"keyops_efs": "yes", "keyops_has_tokens": "false", "python": BARE_PYTHON},
-        LIBRARIES["zypper"],
-    ),
+    "zypper": ("zypper", {"keyops_has_tokens": "false", "python": BARE_PYTHON}, LIBRARIES["zypper"]),
     "tokens": ("apk", TOKENS, ["py3-cryptography", "softhsm", "opensc"]),
     "vendor-token": ("apt", VENDOR_TOKEN, ["python3-cryptography", "python3-venv", "python3-pycryptodome"]),
     "required-pkcs11": ("apt", {**VENDOR_TOKEN, "keyops_has_tokens": True}, "pip install python-pkcs11"),
