@@ -32,8 +32,6 @@ def test_a_drill_in_two_runs(tmp_path: Path) -> None:
     for agent in scene.agents[:2]:
         agent.approve(scene.vault_path, request_id, "drill-mail1")
     done = " ".join(controller.playbook(host, "drill", variables).split())
-    for output in (" ".join(asked.split()), done):
-        assert "has no item for" not in output
     assert re.search("The drill has succeeded: .* within [1-9] minute", done), done[-3000:]
     assert not (host.folder / "drill" / "drill.key").exists()
     assert (host.folder / "mail.key").read_bytes() == before

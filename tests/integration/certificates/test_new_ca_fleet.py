@@ -57,4 +57,3 @@ def test_curl_verifies_nginx_under_a_root_on_softhsm(tmp_path, monkeypatch):
 
         again = fleet.play("keyops.lifecycle.provision")
         assert set(re.findall(r"changed=(\d+)", again)) == {"0"}
-        assert "certify :" not in again

@@ -50,6 +50,7 @@ def test_only_a_key_that_no_call_declares_is_reported(project):
     output = play("shop", "blog")
 
     assert re.findall(r"(\w+)\.key was provisioned but is not in keyops_keys", output) == ["forgotten"]
+    assert "WARNING]: web1" in output
     assert not OTHER_WAYS.search(output)
     expiries = {
         name: read_certificate(project.keys / f"{name}.pem").not_valid_after_utc for name in ("blog", "forgotten")

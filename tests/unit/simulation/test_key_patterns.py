@@ -54,6 +54,11 @@ def list_problems(app, playbook="archive"):
     return [problem.id for problem in app.run(playbook, succeeds=False).problems]
 
 
+def list_advice(outcome):
+    """Return a run's warnings, without its closing summary."""
+    return [warning for warning in outcome.warnings if not warning.startswith("1 host(s), 0 failed")]
+
+
 def test_a_missing_directory_fails_only_archive(app):
     app.directory.rmdir()
     assert "enc-*.pem has matched 0 key(s) on 1 host(s)." in app.run("apply", keyops_strict=True).screen
@@ -232,9 +237,9 @@ def test_a_pruned_match_is_quiet_and_is_recovered_by_its_path(app):
 
     assert "no longer on the host" not in app.run("archive").screen
     for playbook in ("provision", "rotate", "audit", "status"):
-        assert "keyops_keys__ROLE" not in app.run(playbook).screen
+        assert list_advice(app.run(playbook)) == []
 
-    assert "keyops_keys__ROLE" not in app.recover(keyops_request_places=str(old)).screen
+    assert list_advice(app.recover(keyops_request_places=str(old))) == []
     assert read_key(old, PASSPHRASE.encode()) == public_key
     assert old.stat().st_mode & 0o777 == 0o640
     old.unlink()
@@ -349,9 +354,9 @@ def test_recovery_recreates_the_directories_of_a_match(app, removed):
     assert ("no longer on the host" in app.run("archive", succeeds=bool(removed)).screen) == (not removed)
     if removed:
         for playbook in ("provision", "audit", "status"):
-            assert "keyops_keys__ROLE" not in app.run(playbook).screen
+            assert list_advice(app.run(playbook)) == []
     selection = {"keyops_request_places": str(old)} if removed else {}
-    assert "keyops_keys__ROLE" not in app.recover(**selection).screen
+    assert list_advice(app.recover(**selection)) == []
     assert read_key(old) == public_key
     assert old.stat().st_mode & 0o777 == 0o640
 

@@ -61,7 +61,9 @@ def test_a_slice_keeps_the_crl_that_a_host_of_another_slice_needs(fleet):
     assert verify_web2(fleet) == "OK"
     assert not outcome.changed
     assert UNKNOWN_WEB2 in outcome.screen and "slicing" in outcome.screen and "retire_host" in outcome.screen
-    assert "Run apply to replace those" not in outcome.screen
+    # No other advice is given, such as to replace certificates that this slice cannot reach.
+    *advice, _summary = outcome.warnings
+    assert advice and all(UNKNOWN_WEB2 in warning for warning in advice), advice
     fleet.hosts.update(other_slice)
     assert UNKNOWN_WEB2 not in fleet.run("rotate").screen
 

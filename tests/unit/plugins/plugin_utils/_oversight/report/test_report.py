@@ -97,7 +97,7 @@ def test_the_page_starts_with_its_verdict_and_findings(outcome) -> None:
     text = audit_report({**outcome[0], "policy": None, "vault": None}, "page")
     assert re.findall(r'<section id="(\w+)"', text)[:3] == ["verdict", "findings", "overview"]
     assert "Action required" in text and "Hosts audited: 4 of 5." in text and "archives were not checked" in text
-    assert not re.search("<(dd|b)>none", text)
+    assert not re.search("<(dd|b)>None", text)
 
 
 @pytest.mark.parametrize(
