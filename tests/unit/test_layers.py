@@ -30,7 +30,7 @@ OTHER_FILES = "the other files"
 
 #: What each side may import of the collection.
 MAY_IMPORT = {
-    "__init__.py": set(),
+    "__init__.py": {"plugin_utils"},  # only the check of versions (test_old_controller.py)
     "module_utils": {"module_utils"},
     "modules": {"module_utils"},
     "plugin_utils": {"module_utils", "plugin_utils"},

@@ -30,11 +30,8 @@ def test_download(): pass
 @pytest.mark.parametrize("case", "abc")
 def test_matrix(case): pass
 """
-DURATIONS = f"""\
-test_unit.py::test_guard 9
-test_unit.py::test_matrix {durations.BUDGET * 0.6}
-test_unit.py::test_slow 9
-"""
+SECONDS = {"test_guard": 9, "test_matrix": durations.BUDGET * 0.6, "test_slow": 9}
+DURATIONS = "".join(f"test_unit.py::{name} {seconds}\n" for name, seconds in SECONDS.items())
 TIMED_TESTS = f"""
 import time
 import pytest
