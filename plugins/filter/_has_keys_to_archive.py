@@ -36,18 +36,19 @@ _value:
 
 from collections.abc import Callable
 
+from ansible.errors import AnsibleTemplatePluginError
+
 from ..module_utils._base.errors import OptionError
-from ..plugin_utils._ansible.plugin_errors import FilterFailed
 from ..plugin_utils._items.key_schema import DeclaredKey
 from ..plugin_utils._lifecycle.declaration import declared_keys
 
 
 def has_keys_to_archive(keys: list[DeclaredKey]) -> bool:
-    """Return whether any item applies to key_archive. Raise FilterFailed for an invalid item before that one."""
+    """Return whether any item applies to key_archive. An invalid item before that one is an error."""
     try:
         return any(declared_keys.select([item], "key_archive", None, False) for item in declared_keys.read(keys))
     except OptionError as error:
-        raise FilterFailed(str(error)) from None
+        raise AnsibleTemplatePluginError(str(error)) from None
 
 
 class FilterModule:

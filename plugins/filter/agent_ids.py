@@ -38,10 +38,11 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from ansible.errors import AnsibleTemplatePluginError
+
 from ..module_utils._base.errors import FormatError
 from ..module_utils._pki.keys import pem
 from ..module_utils._pki.keys.identity import key_id_of_certificate
-from ..plugin_utils._ansible.plugin_errors import FilterFailed
 
 
 def agent_ids(groups: object) -> list[dict[str, Any]]:
@@ -51,9 +52,9 @@ def agent_ids(groups: object) -> list[dict[str, Any]]:
     existing shares.
 
     Raises:
-        FilterFailed: The groups are malformed, or an agent has no readable encryption certificate.
+        AnsibleTemplatePluginError: The groups are malformed, or an agent has no readable encryption certificate.
     """
-    malformed = FilterFailed(
+    malformed = AnsibleTemplatePluginError(
         "agent_ids: expected a list like keyops_recovery_groups, in which each group has agents and each agent a name"
     )
     if not isinstance(groups, Sequence):
@@ -77,7 +78,7 @@ def _read_agent_id(agent: Mapping[str, Any]) -> str:
             pem.read_single_block(str(agent.get("encryption_certificate", "")), pem.CERTIFICATE)
         )
     except FormatError as error:
-        raise FilterFailed(
+        raise AnsibleTemplatePluginError(
             f"agent_ids: encryption_certificate of the agent {agent['name']!r} must hold one PEM certificate: {error}"
         ) from error
 

@@ -54,8 +54,9 @@ _value:
 
 from collections.abc import Callable, Mapping, Sequence
 
+from ansible.errors import AnsibleTemplatePluginError
+
 from ..module_utils._protocol.fleet_audit import HistoryEntry, Outcome
-from ..plugin_utils._ansible.plugin_errors import FilterFailed
 
 _FORMS = ("page", "sarif", "metrics", "cbom", "junit")
 
@@ -70,7 +71,7 @@ def audit_report(
         history: The summaries of past audits, for the chart on the HTML page.
 
     Raises:
-        FilterFailed: The form is unknown, or the value is not an audit result of this version.
+        AnsibleTemplatePluginError: The form is unknown, or the value is not an audit result of this version.
     """
     # Imported here: Ansible loads all filters together, and these modules would add about 250 ms to every run.
     from ..plugin_utils._oversight.audit.audit_outcome import FORMAT
@@ -81,9 +82,9 @@ def audit_report(
     from ..plugin_utils._oversight.report.report_page import render_page
 
     if form not in _FORMS:
-        raise FilterFailed(f"audit_report: form must be one of {', '.join(_FORMS)}, not {form!r}")
+        raise AnsibleTemplatePluginError(f"audit_report: form must be one of {', '.join(_FORMS)}, not {form!r}")
     if not isinstance(audit, Mapping) or audit.get("format") != FORMAT:
-        raise FilterFailed(f"audit_report: expected a result of fleet_audit in the format {FORMAT}")
+        raise AnsibleTemplatePluginError(f"audit_report: expected a result of fleet_audit in the format {FORMAT}")
     if form == "page":
         return render_page(audit, history, title)
     if form == "junit":

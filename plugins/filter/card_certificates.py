@@ -45,10 +45,11 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from ansible.errors import AnsibleTemplatePluginError
+
 from ..module_utils._base.errors import KeyopsError
 from ..module_utils._base.locations import uri as uris
 from ..module_utils._base.locations.location import TOKEN
-from ..plugin_utils._ansible.plugin_errors import FilterFailed
 from ..plugin_utils._certificates import issuers
 from ..plugin_utils._items.declarations import Declaration
 
@@ -66,7 +67,7 @@ def card_certificates(
         issuer: The CA settings for keys that name no issuer of their own.
 
     Raises:
-        FilterFailed: An entry of either list is invalid.
+        AnsibleTemplatePluginError: An entry of either list is invalid.
     """
     items = []
     try:
@@ -84,7 +85,7 @@ def card_certificates(
             if is_on_card and _has_certificate(item, issuer):
                 items.append(_build_item(item.key, item.options, item.choose_certificate_path()))
     except (KeyopsError, KeyError, IndexError) as error:
-        raise FilterFailed(f"card_certificates: {error}") from error
+        raise AnsibleTemplatePluginError(f"card_certificates: {error}") from error
     return items
 
 

@@ -35,22 +35,23 @@ _value:
 
 from collections.abc import Callable
 
+from ansible.errors import AnsibleTemplatePluginError
+
 from ..module_utils._base.errors import FormatError
 from ..module_utils._base.formats import spoken_code
 from ..module_utils._base.formats.canonical import check_digest
-from ..plugin_utils._ansible.plugin_errors import FilterFailed
 
 
 def write_code(value: str) -> str:
     """Format the first 128 bits of an ID as 48 decimal digits, which people compare by telephone.
 
     Raises:
-        FilterFailed: The ID is not 64 hexadecimal digits.
+        AnsibleTemplatePluginError: The ID is not 64 hexadecimal digits.
     """
     try:
         return spoken_code.format_code(check_digest(value))
     except FormatError:
-        raise FilterFailed("code: expected an ID of 64 hexadecimal digits") from None
+        raise AnsibleTemplatePluginError("code: expected an ID of 64 hexadecimal digits") from None
 
 
 class FilterModule:

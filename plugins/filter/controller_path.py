@@ -42,9 +42,10 @@ _value:
 
 from collections.abc import Callable, Sequence
 
+from ansible.errors import AnsibleTemplatePluginError
+
 from ..module_utils._base.errors import OptionError
 from ..plugin_utils._ansible import controller_paths
-from ..plugin_utils._ansible.plugin_errors import FilterFailed
 
 
 def resolve_path(value: object, search_path: Sequence[str] | None = None) -> object:
@@ -56,7 +57,7 @@ def resolve_path(value: object, search_path: Sequence[str] | None = None) -> obj
             return controller_paths.resolve_searched(value, search_path)
         return controller_paths.resolve(value)
     except OptionError as error:
-        raise FilterFailed(str(error)) from None
+        raise AnsibleTemplatePluginError(str(error)) from None
 
 
 class FilterModule:

@@ -37,10 +37,11 @@ _value:
 
 from collections.abc import Callable
 
+from ansible.errors import AnsibleTemplatePluginError
+
 from ..module_utils._base.errors import FormatError
 from ..module_utils._pki.keys import der, identity, pem
 from ..module_utils._pki.usage import ssh
-from ..plugin_utils._ansible.plugin_errors import FilterFailed
 
 _EXPECTED = "give one public key, certificate or CSR in PEM format, or one line with an SSH public key"
 
@@ -49,18 +50,18 @@ def key_id(value: str) -> str:
     """Return the key ID (SHA-256 of the SubjectPublicKeyInfo) of a PEM public key, certificate or CSR, or SSH key.
 
     Raises:
-        FilterFailed: The value has no public key, several, or a private key. The message does not quote it.
+        AnsibleTemplatePluginError: The value has no public key, several, or a private key. It is not quoted.
     """
     if not isinstance(value, str):
-        raise FilterFailed(f"key_id: expected a string; {_EXPECTED}")
+        raise AnsibleTemplatePluginError(f"key_id: expected a string; {_EXPECTED}")
     if pem.has_private_key_label(value):
-        raise FilterFailed("key_id: a private key must not be on the controller; use its public key")
+        raise AnsibleTemplatePluginError("key_id: a private key must not be on the controller; use its public key")
     try:
         if pem.looks_like_pem(value):
             return _read_pem_key_id(value)
         return _read_ssh_key_id(value.encode("utf-8"))
     except (FormatError, UnicodeError) as error:
-        raise FilterFailed(f"key_id: {_EXPECTED} ({error})") from None
+        raise AnsibleTemplatePluginError(f"key_id: {_EXPECTED} ({error})") from None
 
 
 def _read_pem_key_id(text: str) -> str:

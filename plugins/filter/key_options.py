@@ -59,10 +59,11 @@ _value:
 from collections.abc import Callable
 from typing import Any
 
+from ansible.errors import AnsibleTemplatePluginError
+
 from ..module_utils._base import messages
 from ..module_utils._base.errors import OptionError
 from ..plugin_utils._ansible import task_messages
-from ..plugin_utils._ansible.plugin_errors import FilterFailed
 from ..plugin_utils._items.key_schema import DeclaredKey
 from ..plugin_utils._lifecycle.declaration import declared_keys
 
@@ -78,16 +79,16 @@ def key_options(
         notifies: For the module key_services, return all keys, not only those that name services or file copies.
 
     Raises:
-        FilterFailed: The module is unknown, or an entry is invalid.
+        AnsibleTemplatePluginError: The module is unknown, or an entry is invalid.
     """
     names = declared_keys.MODULES
     if module not in names:
-        raise FilterFailed(f"key_options: module must be one of {', '.join(names)}, not {module!r}")
+        raise AnsibleTemplatePluginError(f"key_options: module must be one of {', '.join(names)}, not {module!r}")
     try:
         with messages.collect() as collector:
             selected = declared_keys.select(declared_keys.read(keys), module, issuer, notifies)
     except OptionError as error:
-        raise FilterFailed(str(error)) from None
+        raise AnsibleTemplatePluginError(str(error)) from None
     task_messages.display(collector.reported)
     return selected
 

@@ -50,8 +50,9 @@ _value:
 from collections.abc import Callable
 from typing import Any
 
+from ansible.errors import AnsibleTemplatePluginError
+
 from ..module_utils._base.errors import OptionError
-from ..plugin_utils._ansible.plugin_errors import FilterFailed
 from ..plugin_utils._items import declarations
 from ..plugin_utils._lifecycle.declaration import required_archives
 
@@ -65,12 +66,12 @@ def must_archive(
     given, keys that will be archived are omitted too, so that only the violations of the policy remain.
 
     Raises:
-        FilterFailed: The list, the policy or, without ``recovery_groups``, an entry is invalid.
+        AnsibleTemplatePluginError: The list, the policy or, without ``recovery_groups``, an entry is invalid.
     """
     try:
         required = required_archives.list_required(declarations.read(keys), policy, recovery_groups)
     except OptionError as error:
-        raise FilterFailed(f"must_archive: {error}") from error
+        raise AnsibleTemplatePluginError(f"must_archive: {error}") from error
     return [item.to_item() for item in required]
 
 

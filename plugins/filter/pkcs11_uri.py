@@ -43,23 +43,24 @@ _value:
 from collections.abc import Callable
 from typing import Any
 
+from ansible.errors import AnsibleTemplatePluginError
+
 from ..module_utils._base.errors import KeyReferenceError
 from ..module_utils._base.locations import uri
-from ..plugin_utils._ansible.plugin_errors import FilterFailed
 
 
 def pkcs11_uri(value: str) -> dict[str, Any]:
     """Parse a PKCS#11 URI, and return its decoded attributes by name, with None for those that it lacks.
 
     Raises:
-        FilterFailed: The URI is one that the modules would refuse. The message does not quote it.
+        AnsibleTemplatePluginError: The URI is one that the modules would refuse. The message does not quote it.
     """
     if not isinstance(value, str):
-        raise FilterFailed("pkcs11_uri: expected a PKCS#11 URI as a string")
+        raise AnsibleTemplatePluginError("pkcs11_uri: expected a PKCS#11 URI as a string")
     try:
         parsed = uri.parse(value)
     except KeyReferenceError as error:
-        raise FilterFailed(f"pkcs11_uri: {str(error).removeprefix('key: ')}") from None
+        raise AnsibleTemplatePluginError(f"pkcs11_uri: {str(error).removeprefix('key: ')}") from None
     return {
         "token": parsed.token,
         "serial": parsed.serial,

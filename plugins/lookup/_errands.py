@@ -36,10 +36,10 @@ _raw:
 
 from typing import Any
 
+from ansible.errors import AnsibleTemplatePluginError
 from ansible.plugins.lookup import LookupBase
 
 from ..module_utils._base.errors import StateError
-from ..plugin_utils._ansible.plugin_errors import LookupFailed
 from ..plugin_utils._roles.errands import running
 
 
@@ -51,4 +51,4 @@ class LookupModule(LookupBase):
         try:
             return [running.describe_work(str(terms[0]), variables or {})]
         except StateError as error:
-            raise LookupFailed(str(error)) from None
+            raise AnsibleTemplatePluginError(str(error)) from None

@@ -51,10 +51,10 @@ from pathlib import Path
 from typing import Any
 
 import yaml
+from ansible.errors import AnsibleTemplatePluginError
 from ansible.plugins.lookup import LookupBase
 
 from ..plugin_utils._ansible import agent_doubts, agent_files, controller_paths
-from ..plugin_utils._ansible.plugin_errors import LookupFailed
 
 _MEMBERS = {"name", "encryption_certificate", "signing_certificate", "wrapping_certificate", "post_quantum_certificate"}
 
@@ -79,7 +79,7 @@ def _find_agents(path: str, inventories: Iterable[str]) -> list[dict[str, Any]]:
         return _read_agents(directory)
     if not os.path.lexists(directory):
         if len(others) > 1:
-            raise LookupFailed(f"agents: {path} may be {others[0]} or {others[1]}; give an absolute path")
+            raise AnsibleTemplatePluginError(f"agents: {path} may be {others[0]} or {others[1]}; give an absolute path")
         return _read_agents(others[0])
 
     agents = _read_agents(directory)
@@ -94,24 +94,24 @@ def _has_agents(directory: Path, agents: list[dict[str, Any]]) -> bool:
     """Return whether a directory is valid, and has exactly these agents."""
     try:
         return _read_agents(directory) == agents
-    except (LookupFailed, OSError):
+    except (AnsibleTemplatePluginError, OSError):
         return False
 
 
 def _read_agents(directory: Path) -> list[dict[str, Any]]:
     """Read the file of every recovery agent in a directory."""
     if not directory.is_dir():
-        raise LookupFailed(
+        raise AnsibleTemplatePluginError(
             f"agents: {directory} is not a directory; correct the path in keyops_recovery_groups, or create it and "
             "save each agent's agent.yml there as NAME.yml"
         )
     files = sorted(path for path in directory.iterdir() if not _is_hidden_or_backup(path))
     if not files:
-        raise LookupFailed(f"agents: {directory} is empty; save each agent's agent.yml there as NAME.yml")
+        raise AnsibleTemplatePluginError(f"agents: {directory} is empty; save each agent's agent.yml there as NAME.yml")
     others = [path.name for path in files if path.suffix not in (".yml", ".yaml")]
     if others:
         # An agent who is skipped silently would be missing from the quorum when a key must be recovered.
-        raise LookupFailed(
+        raise AnsibleTemplatePluginError(
             f"agents: {directory / others[0]} does not end with .yml; rename it if it is an agent's file, or remove "
             "it from the directory"
         )
@@ -123,18 +123,20 @@ def _is_hidden_or_backup(path: Path) -> bool:
 
 
 def _read_agent(path: Path) -> dict[str, Any]:
-    """Return a recovery agent's name and certificates from a YAML file; raise LookupFailed if it is invalid."""
+    """Return a recovery agent's name and certificates from a YAML file, or raise AnsibleTemplatePluginError."""
     try:
         file = agent_files.read(path)
     except (OSError, ValueError, yaml.YAMLError) as error:
-        raise LookupFailed(
+        raise AnsibleTemplatePluginError(
             f"agents: {path} cannot be read as one YAML document; ask the agent to send it again, and save each "
             "agent's agent.yml as a separate file"
         ) from error
 
     agent = file.agent
     if not isinstance(agent, dict) or "name" not in agent or not set(agent) <= _MEMBERS:
-        raise LookupFailed(f"agents: {path} is not a valid agent.yml from keyops-agent; remove it from the directory")
+        raise AnsibleTemplatePluginError(
+            f"agents: {path} is not a valid agent.yml from keyops-agent; remove it from the directory"
+        )
     if file.ignored_names:
         names = ", ".join(map(repr, (*file.ignored_names, agent["name"])))
         cause = f"{path} contains several agents: {names}"

@@ -56,13 +56,13 @@ _raw:
 
 from typing import Any
 
+from ansible.errors import AnsibleTemplatePluginError
 from ansible.plugins.lookup import LookupBase
 
 from ..module_utils._base.errors import OptionError
 from ..plugin_utils._ansible import key_lists, unreadable_lists
 from ..plugin_utils._ansible.ansible_internals import evaluate_lazily, get_templar, read_host_variables
 from ..plugin_utils._ansible.disk_variable import DiskVariable
-from ..plugin_utils._ansible.plugin_errors import LookupFailed
 from ..plugin_utils._ansible.variable_names import KEYS
 from ..plugin_utils._items import declarations
 
@@ -87,7 +87,7 @@ class LookupModule(LookupBase):
             joined = read_selected(get_templar(self), variables)
         except OptionError as error:
             if "default" not in options:
-                raise LookupFailed(str(error)) from None
+                raise AnsibleTemplatePluginError(str(error)) from None
             # In a condition, an error would be printed three times, and in the audit it would stop all hosts.
             return [{declarations.LIST_MISTAKE: str(error)}]
         if joined is variables and "default" in options:
@@ -98,4 +98,4 @@ class LookupModule(LookupBase):
         try:
             return DiskVariable(get_templar(self), variables).read()
         except OptionError as error:
-            raise LookupFailed(str(error)) from None
+            raise AnsibleTemplatePluginError(str(error)) from None

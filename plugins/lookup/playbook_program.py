@@ -37,9 +37,8 @@ import sys
 import sysconfig
 from typing import Any
 
+from ansible.errors import AnsibleTemplatePluginError
 from ansible.plugins.lookup import LookupBase
-
-from ..plugin_utils._ansible.plugin_errors import LookupFailed
 
 _PROGRAM = "ansible-playbook"
 
@@ -65,5 +64,7 @@ def find_program() -> str:
 
     program = shutil.which(_PROGRAM, path=os.pathsep.join(directories))
     if not program:
-        raise LookupFailed(f"{_PROGRAM} was not found; set keyops_schedule_ansible_playbook to its absolute path")
+        raise AnsibleTemplatePluginError(
+            f"{_PROGRAM} was not found; set keyops_schedule_ansible_playbook to its absolute path"
+        )
     return os.path.abspath(program)

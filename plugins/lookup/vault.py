@@ -50,12 +50,12 @@ _raw:
 
 from typing import Any
 
+from ansible.errors import AnsibleTemplatePluginError
 from ansible.plugins.lookup import LookupBase
 
 from ..module_utils._base.errors import OptionError
 from ..plugin_utils._ansible import vault_selection
 from ..plugin_utils._ansible.ansible_internals import get_templar
-from ..plugin_utils._ansible.plugin_errors import LookupFailed
 
 
 class LookupModule(LookupBase):
@@ -64,13 +64,13 @@ class LookupModule(LookupBase):
     def run(self, terms: list[str], variables: dict[str, Any] | None = None, **kwargs: Any) -> list[object]:
         """Return a list with the vault for the duty in ``terms``."""
         if len(terms) != 1:
-            raise LookupFailed("vault: name one duty, as in lookup('keyops.lifecycle.vault', 'archiver')")
+            raise AnsibleTemplatePluginError("vault: name one duty, as in lookup('keyops.lifecycle.vault', 'archiver')")
         try:
             vault = vault_selection.find(get_templar(self), variables or {}, terms[0], kwargs.get("hosts", ()))
         except OptionError as error:
-            raise LookupFailed(str(error)) from None
+            raise AnsibleTemplatePluginError(str(error)) from None
         if vault is not None:
             return [vault]
         if "default" not in kwargs:
-            raise LookupFailed("keyops_vault is undefined; set it for the group all, or with -e")
+            raise AnsibleTemplatePluginError("keyops_vault is undefined; set it for the group all, or with -e")
         return [kwargs["default"]]

@@ -41,10 +41,11 @@ _value:
 
 from collections.abc import Callable, Mapping
 
+from ansible.errors import AnsibleTemplatePluginError
+
 from ..module_utils._base.algorithms import NONSIGNING, get_usages
 from ..module_utils._base.errors import OptionError
 from ..module_utils._base.option_specs import USAGES
-from ..plugin_utils._ansible.plugin_errors import FilterFailed
 from ..plugin_utils._items import typed
 from ..plugin_utils._items.declarations import Declaration
 
@@ -57,14 +58,16 @@ def archivable(value: object) -> bool:
             ``archivable``, that is the answer.
 
     Raises:
-        FilterFailed: The value is neither a valid usage nor a dictionary with one.
+        AnsibleTemplatePluginError: The value is neither a valid usage nor a dictionary with one.
     """
     if isinstance(value, str):
         value = {"usage": value}
     if isinstance(value, Mapping) and "purpose" in value and "key" in value:  # an item of keyops_keys
         value = Declaration(value).to_item()
     if not isinstance(value, Mapping) or not {"usage", "archivable"} & set(value):
-        raise FilterFailed("archivable: expected a usage, or a dictionary with usage and optionally algorithm")
+        raise AnsibleTemplatePluginError(
+            "archivable: expected a usage, or a dictionary with usage and optionally algorithm"
+        )
     if isinstance(value.get("archivable"), bool):
         return bool(value["archivable"])
     usage = value.get("usage")
@@ -73,7 +76,7 @@ def archivable(value: object) -> bool:
         try:
             normalized, _advice = typed.read({"usage": {"type": "str", "choices": USAGES}}, {"usage": usage})
         except OptionError as error:
-            raise FilterFailed(f"archivable: {error}") from error
+            raise AnsibleTemplatePluginError(f"archivable: {error}") from error
         usage = normalized["usage"]
     # As in the modules, an unknown usage is refused, and so is one that the algorithm's row does not list.
     return usage in NONSIGNING and (algorithm is None or usage in get_usages(str(algorithm)))

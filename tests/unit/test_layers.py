@@ -42,7 +42,7 @@ MAY_IMPORT = {
     "doc_fragments": {"doc_fragments"},
 }
 MODULES_MAY = ("module_utils._tasks", "module_utils._module", "module_utils._base.option_specs")
-ANSIBLE_MAY = ("module_utils/_module.py", "plugin_utils/_ansible/", "callback/", "lookup/")
+ANSIBLE_MAY = ("module_utils/_module.py", "plugin_utils/_ansible/", "callback/", "filter/", "lookup/", "test/")
 
 MODULES = {path.stem for path in (PLUGINS / "modules").glob("*.py")}
 

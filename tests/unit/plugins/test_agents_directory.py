@@ -7,9 +7,9 @@
 from __future__ import annotations
 
 import pytest
+from ansible.errors import AnsibleTemplatePluginError
 
 from ansible_collections.keyops.lifecycle.plugins.lookup.agents import LookupModule
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import LookupFailed
 
 
 @pytest.fixture
@@ -34,5 +34,5 @@ def test_the_projects_agents_are_found(find_agent, start, inventory):
 
 
 def test_two_inventories_with_agents_are_refused(find_agent):
-    with pytest.raises(LookupFailed, match="give an absolute path"):
+    with pytest.raises(AnsibleTemplatePluginError, match="give an absolute path"):
         find_agent(".", "project", "other")

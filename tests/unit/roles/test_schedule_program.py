@@ -11,9 +11,9 @@ import sysconfig
 from pathlib import Path
 
 import pytest
+from ansible.errors import AnsibleTemplatePluginError
 
 from ansible_collections.keyops.lifecycle.plugins.lookup.playbook_program import find_program
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import LookupFailed
 
 PLACES = ["running", "interpreter", "user", "system", "path"]
 
@@ -39,5 +39,5 @@ def test_the_first_place_with_the_program_is_taken(tmp_path: Path, first: str) -
 
 
 def test_without_the_program_the_variable_is_named() -> None:
-    with pytest.raises(LookupFailed, match="set keyops_schedule_ansible_playbook"):
+    with pytest.raises(AnsibleTemplatePluginError, match="set keyops_schedule_ansible_playbook"):
         find_program()

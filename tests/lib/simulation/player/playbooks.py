@@ -17,10 +17,10 @@ from unittest import mock
 
 import jinja2
 from ansible import constants, context
+from ansible.errors import AnsibleTemplatePluginError
 from plays.group_recording import record_when_needed
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import late_warnings, run_logins, run_problems
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed, LookupFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.report import roll_call
 from simulation.player import modules, project
 from simulation.player.host_variables import HostVariables, load_yaml
@@ -394,7 +394,7 @@ class _Player:
             if not variables.are_true(list(scope.conditions)):
                 return {"changed": False, "skipped": True}
             options = variables.evaluate(task[action]) or {}
-        except (FilterFailed, LookupFailed) as error:
+        except AnsibleTemplatePluginError as error:
             return {"changed": False, "failed": True, "msg": str(error), "error_class": "OptionError"}
 
         check_mode = task.get("check_mode", self.run.check_mode)

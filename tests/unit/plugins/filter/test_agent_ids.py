@@ -10,9 +10,10 @@ import hashlib
 import subprocess
 
 import pytest
+from ansible.errors import AnsibleTemplatePluginError
+from key_files.saved_text import FORMS
 
 from ansible_collections.keyops.lifecycle.plugins.filter.agent_ids import agent_ids
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed
 
 
 def certificate(tmp_path, *options):
@@ -35,13 +36,20 @@ def test_every_agent_once(tmp_path):
     assert agent_ids([]) == []
 
 
+@pytest.mark.parametrize("form", FORMS)
+def test_pem_is_read_in_every_saved_form(tmp_path, form):
+    pem, agent_id = certificate(tmp_path, "-days", "1")
+    agent = {"name": "a", "encryption_certificate": FORMS[form](pem.encode()).decode("utf-8", "surrogateescape")}
+    assert agent_ids([{"agents": [agent]}]) == [{"name": "a", "agent_id": agent_id}]
+
+
 @pytest.mark.parametrize("agent", [{}, "x", {"name": "x"}, {"name": "x", "encryption_certificate": "no certificate"}])
 def test_what_is_no_agent(agent):
-    with pytest.raises(FilterFailed):
+    with pytest.raises(AnsibleTemplatePluginError):
         agent_ids([{"agents": [agent]}])
 
 
 def test_two_certificates_are_ambiguous(tmp_path):
     pem, dummy = certificate(tmp_path, "-days", "1")
-    with pytest.raises(FilterFailed):
+    with pytest.raises(AnsibleTemplatePluginError):
         agent_ids([{"agents": [{"name": "x", "encryption_certificate": pem + pem}]}])

@@ -12,10 +12,10 @@ from pathlib import Path
 
 import pytest
 import yaml
+from ansible.errors import AnsibleTemplatePluginError
 
 from ansible_collections.keyops.lifecycle.plugins.filter._has_keys_to_archive import has_keys_to_archive
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed
 
 TASKS = Path(__file__).resolve().parents[4] / "roles/archive/tasks/archive.yml"
 MAIL = {"key": "/mail.key", "purpose": "smime_encryption", "names": ["anna@example.com"]}
@@ -44,7 +44,7 @@ def test_result_agrees_with_key_options():
 
 
 def test_invalid_item_is_refused():
-    with pytest.raises(FilterFailed, match="unsupported option usgae"):
+    with pytest.raises(AnsibleTemplatePluginError, match="unsupported option usgae"):
         has_keys_to_archive([{"key": "/www.key", "usgae": "signature"}])
 
 

@@ -7,22 +7,24 @@
 from __future__ import annotations
 
 import pytest
+from ansible.errors import AnsibleTemplatePluginError
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed
 
 KEYS = [{"key": "/a", "usage": "signature", "size": 3072}, {"key": "/b", "purpose": "tls"}]
 
 
 @pytest.mark.parametrize("module", ["key_certificate", "csr"])
 def test_the_error_names_each_invalid_item(module: str) -> None:
-    with pytest.raises(FilterFailed, match=r"^keyops_keys: /a: unsupported option size; .*; /b: purpose: "):
+    with pytest.raises(
+        AnsibleTemplatePluginError, match=r"^keyops_keys: /a: unsupported option size; .*; /b: purpose: "
+    ):
         key_options(KEYS, module)
 
 
 @pytest.mark.parametrize("module", ["key_certificate", "csr"])
 def test_an_empty_request_is_refused(module: str) -> None:
-    with pytest.raises(FilterFailed, match="/a: request: must be a dictionary"):
+    with pytest.raises(AnsibleTemplatePluginError, match="/a: request: must be a dictionary"):
         key_options([{"key": "/a", "request": None}], module, "self_signed")
 
 

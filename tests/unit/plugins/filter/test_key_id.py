@@ -11,9 +11,10 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from ansible.errors import AnsibleTemplatePluginError
+from key_files.saved_text import FORMS
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_id import key_id
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed
 
 
 def run(*arguments: object, stdin: bytes | None = None) -> bytes:
@@ -40,16 +41,22 @@ def test_one_key_has_one_name(made: Path, name: str) -> None:
     assert key_id("some text\n" + (made / name).read_text()) == hashlib.sha256(der).hexdigest()
 
 
+@pytest.mark.parametrize("form", FORMS)
+def test_pem_is_read_in_every_saved_form(made: Path, form: str) -> None:
+    certificate = (made / "certificate.pem").read_bytes()
+    assert key_id(FORMS[form](certificate).decode("utf-8", "surrogateescape")) == key_id(certificate.decode())
+
+
 def test_a_private_key_is_refused_and_not_repeated(made: Path) -> None:
     text = (made / "key").read_text()
-    with pytest.raises(FilterFailed, match="private key") as caught:
+    with pytest.raises(AnsibleTemplatePluginError, match="private key") as caught:
         key_id(text)
     assert text.splitlines()[1] not in str(caught.value)
 
 
 @pytest.mark.parametrize("value", ["", "x", None, 5, "ssh-ed25519 AAAA", "é"])
 def test_what_is_no_public_key_is_an_error(value: object) -> None:
-    with pytest.raises(FilterFailed, match="give one public key"):
+    with pytest.raises(AnsibleTemplatePluginError, match="give one public key"):
         key_id(value)
 
 
@@ -60,5 +67,5 @@ def test_two_keys_and_half_a_key_are_errors(made: Path, name: str) -> None:
     run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", made / "other")
     two = text * 2 if name.endswith(".pem") else text + (made / "other.pub").read_text()
     for wrong in (two, text[: len(text) // 2]):
-        with pytest.raises(FilterFailed, match="give one public key"):
+        with pytest.raises(AnsibleTemplatePluginError, match="give one public key"):
             key_id(wrong)

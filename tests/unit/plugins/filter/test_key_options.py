@@ -7,9 +7,9 @@
 from __future__ import annotations
 
 import pytest
+from ansible.errors import AnsibleTemplatePluginError
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed
 
 KEYS = [
     {
@@ -106,7 +106,7 @@ def test_a_request_has_a_mode_and_an_owner_of_its_own() -> None:
     ],
 )
 def test_what_no_module_takes_is_an_error(keys: list[dict], module: str) -> None:
-    with pytest.raises(FilterFailed):
+    with pytest.raises(AnsibleTemplatePluginError):
         key_options(keys, module)
 
 
@@ -140,6 +140,6 @@ def test_rotation_takes_keys_with_the_path_of_their_request():
 
 
 def test_a_passphrase_without_a_space_is_not_shown():
-    with pytest.raises(FilterFailed) as raised:
+    with pytest.raises(AnsibleTemplatePluginError) as raised:
         key_options([{"key": "/a.key", "passphrase:hunter2": None}], "private_key")
     assert "hunter2" not in str(raised.value)

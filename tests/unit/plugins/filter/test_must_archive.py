@@ -7,9 +7,9 @@
 from __future__ import annotations
 
 import pytest
+from ansible.errors import AnsibleTemplatePluginError
 
 from ansible_collections.keyops.lifecycle.plugins.filter.must_archive import must_archive
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed
 
 KEYS = [
     {"key": "/mail", "usage": "key_transport"},
@@ -39,12 +39,12 @@ def test_with_groups_only_those_that_would_not_be_archived(groups, names):
 
 @pytest.mark.parametrize(("keys", "policy"), [(KEYS, "nist"), (KEYS, None), (["/mail"], "default")])
 def test_what_is_no_policy_and_no_list_of_keys_is_an_error(keys: list, policy: object) -> None:
-    with pytest.raises(FilterFailed, match="must_archive: "):
+    with pytest.raises(AnsibleTemplatePluginError, match="must_archive: "):
         must_archive(keys, policy)
 
 
 def test_an_invalid_item_is_named_or_with_groups_left_to_the_modules() -> None:
     keys = [{"key": "/bad", "purpose": "tls"}, *KEYS]
-    with pytest.raises(FilterFailed, match="/bad: purpose: "):
+    with pytest.raises(AnsibleTemplatePluginError, match="/bad: purpose: "):
         must_archive(keys, "default")
     assert [item["key"] for item in must_archive(keys, "default", [])] == ["/mail", "/files"]

@@ -7,9 +7,9 @@
 from __future__ import annotations
 
 import pytest
+from ansible.errors import AnsibleTemplatePluginError
 
 from ansible_collections.keyops.lifecycle.plugins.filter.pkcs11_uri import pkcs11_uri
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed
 
 NOTHING = dict.fromkeys(("token", "serial", "manufacturer", "model", "object", "id", "module_path", "pin_file"))
 
@@ -35,6 +35,6 @@ def test_the_parts_are_decoded() -> None:
     ],
 )
 def test_what_the_modules_refuse_is_an_error(value: object) -> None:
-    with pytest.raises(FilterFailed, match="pkcs11_uri: ") as caught:
+    with pytest.raises(AnsibleTemplatePluginError, match="pkcs11_uri: ") as caught:
         pkcs11_uri(value)
     assert "1234" not in str(caught.value)

@@ -11,10 +11,10 @@ from pathlib import Path
 from unittest import mock
 
 import pytest
+from ansible.errors import AnsibleTemplatePluginError
 
 from ansible_collections.keyops.lifecycle.plugins.lookup.agents import LookupModule
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import agent_doubts, agent_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import LookupFailed
 
 
 def names(folder: Path) -> list[str]:
@@ -52,7 +52,7 @@ def test_an_appended_certificate_replaces_the_former_one(tmp_path: Path) -> None
 
 
 def test_joined_documents_are_refused(tmp_path: Path) -> None:
-    with pytest.raises(LookupFailed, match="separate file"):
+    with pytest.raises(AnsibleTemplatePluginError, match="separate file"):
         read_with_doubts(tmp_path, f"---\n{format_agent('anna')}---\n{format_agent('ben')}")
 
 
@@ -69,7 +69,7 @@ def test_every_file_is_an_agent(tmp_path: Path) -> None:
 def test_a_file_with_another_end_is_an_error(tmp_path: Path, name: str) -> None:
     (tmp_path / "anna.yml").write_text("name: anna\n")
     (tmp_path / name).write_text("name: cleo\n")
-    with pytest.raises(LookupFailed, match=name):
+    with pytest.raises(AnsibleTemplatePluginError, match=name):
         names(tmp_path)
 
 

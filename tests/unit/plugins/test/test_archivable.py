@@ -7,8 +7,8 @@
 from __future__ import annotations
 
 import pytest
+from ansible.errors import AnsibleTemplatePluginError
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed
 from ansible_collections.keyops.lifecycle.plugins.test.archivable import archivable
 
 
@@ -34,5 +34,5 @@ def test_what_may_have_an_archive(value: object, expected: bool) -> None:
 
 @pytest.mark.parametrize("value", [None, 5, "encryption", [], {}, {"usage": "encryption"}, {"algorithm": "rsa-3072"}])
 def test_what_is_no_key_is_an_error(value: object) -> None:
-    with pytest.raises(FilterFailed, match="archivable: "):
+    with pytest.raises(AnsibleTemplatePluginError, match="archivable: "):
         archivable(value)

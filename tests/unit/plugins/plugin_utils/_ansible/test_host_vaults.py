@@ -7,13 +7,13 @@
 from __future__ import annotations
 
 import pytest
+from ansible.errors import AnsibleTemplatePluginError
 from ansible.parsing.dataloader import DataLoader
 from ansible.template import Templar
 
 from ansible_collections.keyops.lifecycle.plugins.lookup.vault import LookupModule
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import vault_remedies
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_vaults import HostVaults
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import LookupFailed
 
 PRODUCTION = {"path": "/srv/production.db"}
 STAGING = {"path": "/srv/staging.db"}
@@ -95,12 +95,12 @@ def test_the_selection_applies_only_to_the_controller():
 
 @pytest.mark.parametrize(("host", "cause"), [("stag1", "did you mean stage1"), ("db1", "db1 has no keyops_vault")])
 def test_a_selection_without_a_vault_is_refused(host, cause):
-    with pytest.raises(LookupFailed, match=cause):
+    with pytest.raises(AnsibleTemplatePluginError, match=cause):
         look_up("localhost", host)
 
 
 def test_the_officers_login_must_be_for_the_selected_vault():
     officer = {**STAGING, "create": False}
     assert look_up("localhost", "stage1", "migrator", keyops_officer_vault=officer) == officer
-    with pytest.raises(LookupFailed, match="keyops_officer_vault is not the vault of stage1"):
+    with pytest.raises(AnsibleTemplatePluginError, match="keyops_officer_vault is not the vault of stage1"):
         look_up("localhost", "stage1", "migrator", keyops_officer_vault=PRODUCTION)

@@ -14,13 +14,13 @@ from typing import Any
 
 import pytest
 import yaml
+from ansible.errors import AnsibleTemplatePluginError
 from plays import local_play, story
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import subjects
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._messages.catalogue import entries
@@ -276,7 +276,7 @@ def test_typed(where: str, text: str, result: Taken | Warned | Refused, request:
         return through_module(where, value)
 
     if isinstance(result, Refused):
-        with pytest.raises((KeyopsError, FilterFailed)) as caught:
+        with pytest.raises((KeyopsError, AnsibleTemplatePluginError)) as caught:
             read()
         assert result.text in str(caught.value)
         return

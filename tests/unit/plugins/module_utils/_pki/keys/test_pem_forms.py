@@ -14,8 +14,6 @@ import subprocess
 import pytest
 from key_files.saved_text import FORMS
 
-from ansible_collections.keyops.lifecycle.plugins.filter.agent_ids import agent_ids
-from ansible_collections.keyops.lifecycle.plugins.filter.key_id import key_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     FormatError,
     KeyUnreadable,
@@ -65,8 +63,6 @@ def test_every_reader_reads_every_form(pair, form: str) -> None:
     assert embedded.find(certificate) == (facts.der,)
     text = as_option(certificate)
     assert read_certificate(text, "option", None) == facts.der
-    assert key_id(text) == name
-    assert agent_ids([{"agents": [{"name": "a", "encryption_certificate": text}]}])[0]["agent_id"] == name
 
 
 @pytest.mark.parametrize("form", FORMS)

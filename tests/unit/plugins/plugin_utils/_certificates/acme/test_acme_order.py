@@ -18,6 +18,7 @@ from types import SimpleNamespace
 
 import josepy
 import pytest
+from ansible.errors import AnsibleTemplatePluginError
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 from issuers.authorities import authority, create_csr, signed_by_openssl
@@ -33,7 +34,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors impo
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import scheduled_run
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import (
     acme_account,
     acme_connection,
@@ -308,7 +308,7 @@ def test_hosts_get_no_credentials(settings: dict) -> None:
     (item,) = key_options([key], "key_rotation", {"acme": {**settings, "eab_key_id": "a", "eab_hmac_key": "c2VjcmV0"}})
     assert set(item["acme"]) == {"directory", "ca_cert"}
     for wrong in ({"acme": settings}, {"issuer": {"acme": {**settings, "webroot": "www"}}}):
-        with pytest.raises(FilterFailed):
+        with pytest.raises(AnsibleTemplatePluginError):
             key_options([{**key, **wrong}], "key_rotation")
 
 

@@ -13,11 +13,11 @@ import re
 
 import jsonschema
 import pytest
+from ansible.errors import AnsibleTemplatePluginError
 from auditing import report_data
 from prometheus_client.parser import text_string_to_metric_families
 
 from ansible_collections.keyops.lifecycle.plugins.filter.audit_report import audit_report
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.audit.finding_kinds import SEVERITIES
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.report import audit_files, report_verdict
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.report.report_charts import draw_charts
@@ -195,10 +195,10 @@ def test_metrics(outcome) -> None:
 
 @pytest.mark.parametrize("wrong", [{}, {"format": "keyops-audit/2"}, [], None])
 def test_what_is_no_outcome_is_refused(wrong) -> None:
-    with pytest.raises(FilterFailed):
+    with pytest.raises(AnsibleTemplatePluginError):
         audit_report(wrong, "sarif")
 
 
 def test_unknown_form_is_refused(outcome) -> None:
-    with pytest.raises(FilterFailed):
+    with pytest.raises(AnsibleTemplatePluginError):
         audit_report(outcome[0], "pdf")
