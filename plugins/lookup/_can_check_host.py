@@ -42,7 +42,6 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from ansible.errors import AnsibleError
 from ansible.plugins.loader import become_loader, connection_loader
 from ansible.plugins.lookup import LookupBase
 
@@ -83,12 +82,8 @@ class LookupModule(LookupBase):
             if name.removeprefix("ansible_") in facts:  # such as ansible_user_id, whose use Ansible deprecates
                 continue
             value = scope.read(name)
-            if value is None:
-                continue
-            try:
-                settings[name] = str(value)  # ansible-core before 2.19 decrypts a value only now
-            except AnsibleError:
-                raise OptionError(f"{name}: it cannot be decrypted; give this run its password") from None
+            if value is not None:
+                settings[name] = str(value)
         return settings
 
 

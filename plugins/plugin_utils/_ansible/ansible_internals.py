@@ -213,11 +213,6 @@ def _find_play_iterator() -> Any:
     return None
 
 
-def is_still_encrypted(value: object) -> bool:
-    """Return whether an evaluated value is an object for ``!vault``, as it is before ansible-core 2.19."""
-    return bool(private_names.find(value, "__ENCRYPTED__"))
-
-
 def is_marked_no_log(result: Mapping[str, object]) -> bool:
     """Return whether a rescued result has the mark of ``no_log``. Also read its task's keyword: 2.22 sets no mark."""
     return bool(result.get("_ansible_no_log"))

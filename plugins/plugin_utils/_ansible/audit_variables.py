@@ -53,8 +53,6 @@ class AuditVariables:
         """Raise OptionError if a setting for the whole fleet has a wrong value."""
         self._validate(name for name in _read_options() if name not in _HOST_VARIABLES)
         period = self._evaluate(_PERIOD)
-        if period == self._variables.get("omit"):  # before ansible-core 2.19, omit is a string
-            return
         if isinstance(period, (str, int)) and str(period).strip():
             canonical = typed_times.read_period(str(period), _PERIOD, "expiring_within")
             periods.parse_duration(canonical, _PERIOD)

@@ -13,10 +13,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ansible.errors import AnsibleError
-
 from ...module_utils._base.errors import OptionError
-from .ansible_internals import is_still_encrypted
 from .variable_scope import NOT_SEARCHED, VariableScope
 
 VARIABLE = "keyops_disks"
@@ -53,8 +50,7 @@ class DiskVariable:
         """Return whichever of ``passphrase`` and ``key_file`` a device's item has, or raise OptionError."""
         for item in self._list_written():
             if self._evaluate_public(item).get("device") == device:
-                evaluated = self._scope.evaluate(self._get_credential(item), self._name)
-                return {option: _decrypt(value) for option, value in evaluated.items()}
+                return self._scope.evaluate(self._get_credential(item), self._name)
         return {}
 
     def _evaluate_item(self, item: Mapping[str, object]) -> dict[str, object]:
@@ -65,7 +61,7 @@ class DiskVariable:
 
     def _evaluate_public(self, item: Mapping[str, object]) -> dict[str, object]:
         public = {option: item[option] for option in item if option not in _CREDENTIALS}
-        return {option: _decrypt(value) for option, value in self._scope.evaluate(public, self._name).items()}
+        return self._scope.evaluate(public, self._name)
 
     def _get_credential(self, item: Mapping[str, object]) -> dict[str, object]:
         credential = {option: item[option] for option in _CREDENTIALS if option in item}
@@ -121,13 +117,3 @@ class DiskVariable:
             self._withheld[text] = template
             return text
         return template
-
-
-def _decrypt(value: object) -> object:
-    """Return the text of a ``!vault`` value, which evaluation leaves encrypted before ansible-core 2.19."""
-    if not is_still_encrypted(value):
-        return value
-    try:
-        return str(value)
-    except AnsibleError:
-        raise OptionError(f"{VARIABLE}: a value cannot be decrypted; give this run Ansible Vault's password") from None

@@ -227,8 +227,6 @@ class ModuleRunner(ActionBase):
             for defaults in self._task.module_defaults or ():
                 task.args.update(self._templar.template(defaults.get(entry, {})))
         task.args.update(options)
-        if "omit" in task_vars:  # before ansible-core 2.19
-            task.args = _remove_omitted(task.args, task_vars["omit"])
         action._host_process = self._host_process
         # Without pipelining, SSH gives a module a terminal. Its hangup would end an abandoned restart after the stop.
         action._is_pipelining_enabled = self._is_pipelining_enabled
@@ -718,15 +716,6 @@ def _list_action_groups(name: str, action: Any) -> list[str]:
         return []
     by_option = [option for option in ("vault", "policy") if option in action.argument_spec]
     return [f"group/keyops.lifecycle.{group}" for group in ("all", *by_option)]
-
-
-def _remove_omitted(value: Any, placeholder: object) -> Any:
-    """Return a value without the members, at any depth, that have the placeholder of ``omit``."""
-    if isinstance(value, dict):
-        return {name: _remove_omitted(member, placeholder) for name, member in value.items() if member != placeholder}
-    if isinstance(value, list):
-        return [_remove_omitted(item, placeholder) for item in value]
-    return value
 
 
 def _is_output_json() -> bool:

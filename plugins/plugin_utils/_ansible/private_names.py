@@ -111,7 +111,6 @@ NAMES = {
     "LookupModule": PrivateName(_FAILS, "match a host pattern", "ansible.plugins.lookup.inventory_hostnames"),
     # Only before ansible-core 2.19
     "ansible_pos": PrivateName(_SILENT, "find the file that sets a variable"),
-    "__ENCRYPTED__": PrivateName(_SILENT, "recognize a value that evaluation has not decrypted"),
     "_result": PrivateName(_FAILS, "count a task's result for a job's statistics"),
     "_host": PrivateName(_FAILS, "count a host's results for a job's statistics"),
     # On hosts, where _module.py handles their absence

@@ -21,7 +21,6 @@ from ansible.module_utils.parsing.convert_bool import boolean
 
 from ...module_utils._base.errors import OptionError
 from . import quoted_variables
-from .ansible_internals import is_still_encrypted
 from .module_runner import OWN_PLUGIN_FAILED
 from .variable_scope import VariableScope
 
@@ -81,23 +80,12 @@ class RoleVariables:
             return {}
         if name not in self._evaluated:
             try:
-                self._evaluated[name] = self._copy(self._templar.template({name: self._variables[name]}))
+                self._evaluated[name] = self._templar.template({name: self._variables[name]})
             except AnsibleError as error:
                 own_failure = OWN_PLUGIN_FAILED.search(str(error))
                 cause = f"{name.removeprefix('__')}: {quoted_variables.hide(str(error))}"
                 raise OptionError(own_failure[1] if own_failure else cause) from None
         return self._evaluated[name]
-
-    def _copy(self, value: Any) -> Any:
-        """Return an evaluated value without what ansible-core 2.16 to 2.18 leave in it: ``omit`` and encrypted text."""
-        if isinstance(value, Mapping):
-            return {name: self._copy(member) for name, member in value.items() if not self._is_omitted(member)}
-        if isinstance(value, list):
-            return [self._copy(item) for item in value]
-        return str(value) if is_still_encrypted(value) else value
-
-    def _is_omitted(self, value: object) -> bool:
-        return isinstance(value, str) and value == self._variables.get("omit")
 
 
 @functools.cache

@@ -4,8 +4,8 @@
 
 """Evaluate a part of a variable.
 
-Before ansible-core 2.19, a template that names a variable evaluates all its members. This file therefore starts from
-the variable as it was written, and follows a plain ``{{ name }}`` itself.
+Ansible's templar evaluates all members of its result. This file therefore starts from the variable as it was written,
+and follows a plain ``{{ name }}`` itself.
 """
 
 from __future__ import annotations
@@ -118,12 +118,9 @@ class VariableScope:
     def _evaluate_member(self, member: str, value: object, name: str) -> dict[str, object]:
         """Return ``{member: value}`` evaluated, or an empty dictionary if the value is ``omit``."""
         try:
-            evaluated = dict(self._templar.template({member: value}))
+            return dict(self._templar.template({member: value}))
         except AnsibleError as error:
             raise OptionError(f"{name}: {_explain(error)}") from None
-        if "omit" in self._variables and evaluated == {member: self._variables["omit"]}:  # before ansible-core 2.19
-            return {}
-        return evaluated
 
     def _follow_references(self, value: object) -> object:
         """Return the unevaluated value to which a chain of plain ``{{ name }}`` leads."""

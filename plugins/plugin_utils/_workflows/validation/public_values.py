@@ -34,7 +34,7 @@ _SECRET_PLACEHOLDER = "keyops-unevaluated-secret"  # noqa: S105
 _GAP = re.compile("\ue000(unknown|undefined|invalid) (.*?)\ue001", re.DOTALL)
 _LOOKUP_FUNCTIONS = ("lookup", "query", "q")
 #: Ansible's own variables that are the same for all hosts, and contain no template.
-_SHARED = ("groups", "omit", "ansible_search_path")
+_SHARED = ("groups", "ansible_search_path")
 _OMITTED = object()
 
 

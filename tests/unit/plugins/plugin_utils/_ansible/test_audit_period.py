@@ -6,21 +6,18 @@
 
 import pytest
 from ansible.parsing.dataloader import DataLoader
-from ansible.template import Templar
+from ansible.template import Templar, trust_as_template
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.audit_variables import AuditVariables
 
-#: The value of the variable ``omit`` before ansible-core 2.19.
-OMIT = "__omit_place_holder__0123"
-
 
 def validate_period(period: str) -> None:
-    variables = {"omit": OMIT, "keyops_audit_expiring_within": period}
+    variables = {"keyops_audit_expiring_within": period}
     AuditVariables(Templar(DataLoader()), variables).validate_fleet_settings()
 
 
-@pytest.mark.parametrize("period", ["45d", "", OMIT])
+@pytest.mark.parametrize("period", ["45d", "", trust_as_template("{{ omit }}")])
 def test_a_period_may_be_blank_or_omitted(period: str) -> None:
     validate_period(period)
 

@@ -6,19 +6,21 @@
 
 from unittest import mock
 
+from ansible.parsing.dataloader import DataLoader
+from ansible.template import Templar, trust_as_template
+
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.module_runner import ModuleRunner
 
-#: The value of the variable ``omit`` before ansible-core 2.19.
-OMIT = "__omit_place_holder__0123"
+OMIT = trust_as_template("{{ omit }}")
 
 
 def test_omitted_members_of_module_defaults_are_left_out():
     runner = mock.MagicMock()
-    runner._templar.template = lambda value: value
+    runner._templar = Templar(DataLoader())
     defaults = {"policy": OMIT, "vault": {"path": "/vault.db", "log_signing_key": OMIT}}
     runner._task.module_defaults = [{"group/keyops.lifecycle.all": defaults}]
 
-    ModuleRunner.run_action(runner, "keyops.lifecycle.csr", {"keys": [{"key": "/a", "pin": OMIT}]}, {"omit": OMIT})
+    ModuleRunner.run_action(runner, "keyops.lifecycle.csr", {"keys": [{"key": "/a"}]}, {})
 
     assert runner._task.copy().args == {"vault": {"path": "/vault.db"}, "keys": [{"key": "/a"}]}
 

@@ -208,7 +208,6 @@ USES = {
     "_result": lambda release: ansible_internals.unpack_callback_result(release.old_result),
     "_host": lambda release: ansible_internals.get_callback_host(release.old_result),
     "_ansible_no_log": lambda _: ansible_internals.is_marked_no_log({"failed": True}),
-    "__ENCRYPTED__": lambda _: ansible_internals.is_still_encrypted("decrypted"),
 }
 ON_HOSTS = ("no_log_values", "_log_invocation", "_diff")
 
