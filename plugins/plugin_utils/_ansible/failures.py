@@ -17,7 +17,6 @@ from ...module_utils._base import errors as error_classes
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.remedies import Remedy, join_failures, join_lines, list_steps
 from ...module_utils._protocol.common import ErrorRow, RemedyRow, TaskResult
-from . import quoted_variables
 from .host_reply import HostFailed
 
 _NO_MESSAGE = "See the error above."
@@ -80,8 +79,8 @@ class Failure:
 
     @classmethod
     def read(cls, result: Mapping[str, Any]) -> Failure:
-        """Return the failure that a result describes, without any variable that Ansible has quoted in it."""
-        message = quoted_variables.hide(join_lines(str(result.get("msg") or "")))
+        """Return the failure that a result describes."""
+        message = join_lines(str(result.get("msg") or ""))
         return cls(message, str(result.get("error_class") or ""), remedies=list(result.get("remedies") or ()))
 
     @classmethod

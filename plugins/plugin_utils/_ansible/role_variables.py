@@ -20,7 +20,6 @@ from ansible.module_utils.common.yaml import yaml_load
 from ansible.module_utils.parsing.convert_bool import boolean
 
 from ...module_utils._base.errors import OptionError
-from . import quoted_variables
 from .module_runner import OWN_PLUGIN_FAILED
 from .variable_scope import VariableScope
 
@@ -83,7 +82,7 @@ class RoleVariables:
                 self._evaluated[name] = self._templar.template({name: self._variables[name]})
             except AnsibleError as error:
                 own_failure = OWN_PLUGIN_FAILED.search(str(error))
-                cause = f"{name.removeprefix('__')}: {quoted_variables.hide(str(error))}"
+                cause = f"{name.removeprefix('__')}: {error}"
                 raise OptionError(own_failure[1] if own_failure else cause) from None
         return self._evaluated[name]
 

@@ -11,7 +11,6 @@ import secrets
 from collections import defaultdict
 from typing import Any
 
-from ansible import release
 from leak_hunt import key_numbers
 from leak_hunt.world import World, passphrase
 
@@ -35,8 +34,7 @@ def _cases(secret: dict[str, Any], key_id: str) -> dict[str, tuple[str, dict]]:
         "mistyped": ("private_key", {"keys": [_key(passphrse=secret["mistyped"])]}),
         "one level up": ("private_key", {"keys": [_key()], "passphrase": secret["one level up"]}),
         "key=value": ("private_key", {"keys": [f"key=/a passphrase={secret['key=value']}"]}),
-        # Without the space, ansible-core 2.16 would turn the text into a valid list.
-        "JSON": ("private_key", {"keys": " " + json.dumps([_key(passphrase=secret["JSON"])])}),
+        "JSON": ("private_key", {"keys": json.dumps([_key(passphrase=secret["JSON"])])}),
         "no list": ("private_key", {"keys": secret["no list"]}),
         "bad choice": ("private_key", {"keys": [_key(algorithm="rsa-1", passphrase=secret["bad choice"])]}),
         "PIN": ("private_key", {"keys": [_key(key=f"pkcs11:token=a?pin-value={secret['PIN']}")]}),
@@ -81,10 +79,6 @@ def _roles(world: World, variables: dict) -> list[dict]:
     tasks = []
     for number, name in enumerate(("role text", "role mistyped", "role undefined")):
         text = world.new_passphrase(f"bad input, {name}", world.base / "bad.yml")
-        if name == "role undefined" and release.__version__.startswith(("2.16.", "2.17.", "2.18.")):
-            # These print the whole variable of a failing template, so it must have no literal (docs/threat-model.md).
-            variables["bad_role_passphrase"] = text
-            text = "{{ bad_role_passphrase }}"
         variables[f"bad_role_{number}"] = [
             [f"key=/a passphrase={text}"],
             [_key(passphrse=text)],

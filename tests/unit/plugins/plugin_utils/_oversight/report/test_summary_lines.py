@@ -166,17 +166,3 @@ def test_keys_that_a_rotation_has_recorded_again_are_named() -> None:
     rotation = {"removed": [], "results": rows, "outcomes": {}, "recorded": recorded}
     lines = summarize({"h": {"keyops_rotation": rotation}}, ["rotate"])
     assert lines == ["h /a id: archived again", "h /b id: added to the signing register"]
-
-
-@pytest.mark.parametrize(
-    "wording",
-    [
-        "An unhandled exception occurred while templating '{0}'. Error was a <class 'E'>, original message: typo",
-        "The error was: {0}: 'typo' is undefined. {0}: 'typo' is undefined",
-    ],
-)
-def test_a_variable_that_old_ansible_quotes_is_not_repeated(wording: str) -> None:
-    message = wording.format([{"keys": [{"key": "/a.key"}], "password": "secret"}])
-    text = " ".join(explain("rotate", keyops_rotation={"failed": True, "msg": message}, __keyops_host_failure=message))
-    assert "secret" not in text
-    assert text.count("typo") == 1
