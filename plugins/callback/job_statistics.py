@@ -53,7 +53,6 @@ from typing import Any
 from ansible.plugins.callback import CallbackBase
 
 from ..plugin_utils._ansible import run_problems
-from ..plugin_utils._ansible.ansible_internals import get_callback_host, unpack_callback_result
 from ..plugin_utils._ansible.apply_statistics import ApplyStatistics
 from ..plugin_utils._ansible.job_statistics import APPLY, Statistics
 from ..plugin_utils._oversight.report.host_progress import HostProgress
@@ -116,10 +115,10 @@ class CallbackModule(CallbackBase):
 
     def v2_runner_on_skipped(self, result: Any) -> None:
         """Record that the run no longer waits for a host."""
-        task, returned = unpack_callback_result(result)
-        host = get_callback_host(result)
-        self._progress.skip_task(host, _name_action(task))
-        self._apply.skip_task(host, _name_action(task), returned)
+        host = str(result.host.get_name())
+        action = _name_action(result.task)
+        self._progress.skip_task(host, action)
+        self._apply.skip_task(host, action, result.result)
 
     def v2_runner_on_ok(self, result: Any) -> None:
         """Add the result of a task that succeeded on a host to the statistics."""
@@ -145,16 +144,15 @@ class CallbackModule(CallbackBase):
         self._write_statistics()
 
     def _record_failure(self, result: Any) -> None:
-        host = get_callback_host(result)
+        host = str(result.host.get_name())
         self._statistics.take_failure(host, self._progress.is_unreachable(host))
-        task, _returned = unpack_callback_result(result)
-        self._apply.interrupted.update(self._progress.inventory if task.run_once else [host])
+        self._apply.interrupted.update(self._progress.inventory if result.task.run_once else [host])
 
     def _count_task_result(self, result: Any, status: dict[str, Any] | None = None) -> None:
         """Count a task's result. ``status`` has the flag ``failed`` or ``unreachable`` to add to it."""
-        task, returned = unpack_callback_result(result)
-        host = get_callback_host(result)
-        outcome = {**returned, **(status or {})}
+        task = result.task
+        host = str(result.host.get_name())
+        outcome = {**result.result, **(status or {})}
         action = _name_action(task)
         self._progress.end_task(host, action, outcome)
         self._apply.end_task(host, action, str(task.get_name()), outcome)
@@ -176,4 +174,4 @@ class CallbackModule(CallbackBase):
 
 
 def _name_action(task: Any) -> str:
-    return str(getattr(task, "resolved_action", None) or task.action)
+    return str(task.resolved_action or task.action)

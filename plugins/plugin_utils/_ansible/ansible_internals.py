@@ -2,13 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The use of Ansible's private API to read variables, the inventory, handlers and the results that callbacks get.
+"""The use of Ansible's private API to read variables, the inventory and handlers.
 
 private_names.py lists each private name, and what happens if a release of ansible-core lacks it.
 """
 
 from __future__ import annotations
 
+import copy
 import dataclasses
 import inspect
 import os
@@ -16,15 +17,11 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from ansible import context, release
+from ansible import context
 from ansible.errors import AnsibleError
 
-from . import (
-    private_names,
-)
+from . import private_names
 from .variable_names import KEYS, list_key_lists
-
-_RELEASES_WITHOUT_ORIGIN = ("2.16.", "2.17.", "2.18.")
 
 
 @dataclasses.dataclass(frozen=True, repr=False)
@@ -81,8 +78,7 @@ def read_inventory_variables(variables: Mapping[str, Any], reads_playbook_dir: b
     host = variables["inventory_hostname"]
     original = _get_variable_manager(variables)
     private_names.require(original, "safe_basedir")
-    manager = object.__new__(type(original))  # copy.copy would drop its loader before ansible-core 2.19
-    vars(manager).update(vars(original))
+    manager = copy.copy(original)
     manager._nonpersistent_fact_cache = {}
     manager._vars_cache = {}
     manager.safe_basedir = original.safe_basedir and reads_playbook_dir
@@ -134,16 +130,12 @@ def get_templar(lookup: object) -> Any:
 
 def find_source_file(value: object) -> str | None:
     """Return the path of the YAML file in which an unevaluated value was written, or None if it is unknown."""
-    if release.__version__.startswith(_RELEASES_WITHOUT_ORIGIN):
-        path = private_names.find(value, "ansible_pos", (None,))[0]
-    else:
-        origin = private_names.load("Origin").get_tag(value)
-        path = origin.path if origin else None
-    return str(path) if path else None
+    origin = private_names.load("Origin").get_tag(value)
+    return str(origin.path) if origin and origin.path else None
 
 
 def evaluate_lazily(templar: Any, variables: Mapping[str, Any], value: object) -> object:
-    """Evaluate a lookup's result with these variables. Since ansible-core 2.19, a member waits until it is read."""
+    """Evaluate a lookup's result with these variables. A member is evaluated only when it is read."""
     own_templar = templar.copy_with_new_env(available_variables=variables)
     return private_names.find(own_templar, "_engine", own_templar).template(value)
 
@@ -191,13 +183,8 @@ def list_listeners(topic: str) -> list[str] | None:
     if play is None:
         return None
     handlers = [handler for block in play.handlers for handler in block.block]
-    listeners = [handler for handler in handlers if topic == handler.name or topic in _list_topics(handler)]
+    listeners = [handler for handler in handlers if topic == handler.name or topic in handler.listen]
     return [str(private_names.read(handler, "get_path")()) for handler in listeners]
-
-
-def _list_topics(handler: Any) -> Sequence[str]:
-    """Return the keyword ``listen``, which ansible-core 2.16 does not convert to a list."""
-    return [handler.listen] if isinstance(handler.listen, str) else handler.listen or ()
 
 
 def _find_play_iterator() -> Any:
@@ -211,21 +198,3 @@ def _find_play_iterator() -> Any:
             return frame.f_locals["iterator"]
         frame = frame.f_back
     return None
-
-
-def is_marked_no_log(result: Mapping[str, object]) -> bool:
-    """Return whether a rescued result has the mark of ``no_log``. Also read its task's keyword: 2.22 sets no mark."""
-    return bool(result.get("_ansible_no_log"))
-
-
-def unpack_callback_result(result: Any) -> tuple[Any, Mapping[str, Any]]:
-    """Return the task, as the worker has templated it, and its return values from the result that a callback gets."""
-    if hasattr(result, "task"):
-        return result.task, result.result
-    return private_names.read(result, "_task"), private_names.read(result, "_result")
-
-
-def get_callback_host(result: Any) -> str:
-    """Return the inventory name of the host from the result that a callback gets."""
-    host = result.host if hasattr(result, "host") else private_names.read(result, "_host")
-    return str(host.get_name())

@@ -93,7 +93,6 @@ NAMES = {
     "_uuid": PrivateName(_FAILS, "recognize a play in all its batches"),
     "_play": PrivateName(_SILENT, "run no handlers after a renewal if none listens to it"),
     "_included_path": PrivateName(_SILENT, "recognize a playbook that is the whole run"),
-    "_ansible_no_log": PrivateName(_SILENT, "confirm what the keyword no_log of a rescued task shows"),
     # Variables, the inventory and roles
     "raw_get": PrivateName(_FAILS, "read a host's variables without evaluating its secrets"),
     "_variable_manager": PrivateName(_FAILS, "find where a variable was set"),
@@ -109,10 +108,6 @@ NAMES = {
     "_engine": PrivateName(_SILENT, "evaluate the members of a list only when they are read"),
     "split_host_pattern": PrivateName(_FAILS, "check a host pattern", "ansible.inventory.manager"),
     "LookupModule": PrivateName(_FAILS, "match a host pattern", "ansible.plugins.lookup.inventory_hostnames"),
-    # Only before ansible-core 2.19
-    "ansible_pos": PrivateName(_SILENT, "find the file that sets a variable"),
-    "_result": PrivateName(_FAILS, "count a task's result for a job's statistics"),
-    "_host": PrivateName(_FAILS, "count a host's results for a job's statistics"),
     # On hosts, where _module.py handles their absence
     "no_log_values": PrivateName(_FAILS, "mask secrets as whole values"),
     "_log_invocation": PrivateName(_WARNS, "write a module's masked options to the system log"),

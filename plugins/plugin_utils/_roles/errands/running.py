@@ -12,7 +12,6 @@ from typing import Any, Final, TypedDict
 
 from ....module_utils._base.errors import HostError, KeyopsError
 from ..._ansible import run_files
-from ..._ansible.ansible_internals import is_marked_no_log
 from ..._ansible.failures import Failure
 from ..._ansible.lifecycle_action import HostUnreachable
 from . import order
@@ -150,6 +149,6 @@ def record_failure(board: Board, number: int, failed_result: Mapping[str, Any], 
     if not isinstance(errand, HostErrand):
         raise TypeError(f"{type(errand).__name__} has no tasks that can fail")
     cause = Failure.read(failed_result)
-    message = "" if is_hidden or is_marked_no_log(failed_result) else cause.message
+    message = "" if is_hidden else cause.message
     failure = Failure(errand.describe_failure(message), cause.error_class)
     board.record_answers(number, [Answer(board.read_reply(number), failure)])

@@ -38,7 +38,5 @@ def _dumped(item):
     if hasattr(item, "dump_attrs"):  # a play, a task, an included file's task
         shown["attrs"] = item.dump_attrs()
     if hasattr(item, "_task_fields"):  # a result; the public name of its fields is deprecated
-        prefix = "" if hasattr(item, "host") else "_"  # private before ansible-core 2.19
-        host, result, task = (getattr(item, prefix + name) for name in ("host", "result", "task"))
-        shown.update(host=str(host), result=result, fields=item._task_fields, task=task.dump_attrs())
+        shown.update(host=str(item.host), result=item.result, fields=item._task_fields, task=item.task.dump_attrs())
     return shown

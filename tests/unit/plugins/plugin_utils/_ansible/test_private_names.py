@@ -5,6 +5,7 @@
 """Without a private name of Ansible, a feature falls back or one task fails, as the table of those names states."""
 
 import ast
+import copy
 import importlib
 import json
 import re
@@ -69,6 +70,9 @@ class Without:
     def __setattr__(self, name, value):
         setattr(self.original, name, value)
 
+    def __copy__(self):
+        return Without(copy.copy(self.original), self.hidden)
+
 
 class ControllerAction(LifecycleAction):
     _requires_connection = False
@@ -109,8 +113,7 @@ class Release:
             run=lambda task_vars: {"changed": False}, _discovered_interpreter_key=None, _discovered_interpreter=False
         )
         self.action._shared_loader_obj = SimpleNamespace(action_loader=SimpleNamespace(get=self._load_nested))
-        self.old_result = SimpleNamespace(_task="a task", _result={}, _host=inventory.get_host("web1"))
-        listener = SimpleNamespace(name="Reload", listen=rotation_listeners.TOPIC, get_path=lambda: "site.yml:9")
+        listener = SimpleNamespace(name="Reload", listen=[rotation_listeners.TOPIC], get_path=lambda: "site.yml:9")
         self.iterator = SimpleNamespace(_play=SimpleNamespace(handlers=[SimpleNamespace(block=[listener])]))
 
     def _answer(self, module_name, **_call):
@@ -136,7 +139,7 @@ class Release:
         self.action._task = Without(self.action._task, name)
         self.loader = Without(self.loader, name)
         self.iterator = Without(self.iterator, name)
-        for instance in (self.action, self.connection, self.nested, self.old_result):
+        for instance in (self.action, self.connection, self.nested):
             vars(instance).pop(name, None)
 
     def run_task(self):
@@ -161,10 +164,6 @@ class Release:
     def evaluate_lazily(self):
         templar = SimpleNamespace(copy_with_new_env=lambda **_: Without(self.templar, "_engine"))
         return ansible_internals.evaluate_lazily(templar, {}, ["a key"])
-
-    def find_source_in_old_release(self):
-        self.monkeypatch.setattr(ansible_internals.release, "__version__", "2.18.0")
-        return ansible_internals.find_source_file([])
 
     def read_inventory_variables(self):
         return ansible_internals.read_inventory_variables(self.variables)["inventory_hostname"]
@@ -197,7 +196,6 @@ USES = {
     "_compile_module_ast": Release.pack_module,
     "_play": Release.has_listener,
     "_engine": Release.evaluate_lazily,
-    "ansible_pos": Release.find_source_in_old_release,
     "raw_get": lambda release: ansible_internals.read_host_variables("web1", release.variables),
     "get_ds": lambda release: release.action._uses_from_yaml("policy", {}),
     "get_variable_manager": lambda release: release.action._read_play_variables(),
@@ -205,9 +203,6 @@ USES = {
     "Origin": lambda _: ansible_internals.find_source_file([]),
     "split_host_pattern": lambda _: ansible_internals.split_pattern("web:!db"),
     "LookupModule": lambda release: ansible_internals.list_matches("all", {"all": ["web1"]}, release.loader),
-    "_result": lambda release: ansible_internals.unpack_callback_result(release.old_result),
-    "_host": lambda release: ansible_internals.get_callback_host(release.old_result),
-    "_ansible_no_log": lambda _: ansible_internals.is_marked_no_log({"failed": True}),
 }
 ON_HOSTS = ("no_log_values", "_log_invocation", "_diff")
 
@@ -366,7 +361,7 @@ def test_the_table_has_exactly_the_names_in_use():
 
 
 def test_no_other_file_reads_a_private_name_from_an_object():
-    names = "|".join(name for name in NAMES if name.startswith("_") and name != "_host")  # a board has one too
+    names = "|".join(name for name in NAMES if name.startswith("_"))
     access = re.compile(rf'(?<!self)(?<!\.)(?<! )\.({names})\b(?!\.py| import)|(attr\(.*, |\.get\()"({names})"')
     found = [path.name for path in PLUGINS.rglob("*.py") if path not in USERS and access.search(path.read_text())]
     assert found == []

@@ -54,7 +54,7 @@ def test_results_are_written_at_intervals(tmp_path, monkeypatch):
     path = tmp_path / "statistics.json"
     callback = job_statistics.CallbackModule()
     callback.get_option = lambda _name: str(path)
-    task = SimpleNamespace(action=ROTATE, args={}, check_mode=False, run_once=False, get_name=lambda: "Rotate")
+    task = SimpleNamespace(resolved_action=ROTATE, args={}, check_mode=False, run_once=False, get_name=lambda: "Rotate")
     result = SimpleNamespace(task=task, result={}, host=SimpleNamespace(get_name=lambda: "web"))
 
     callback.v2_runner_on_unreachable(result)

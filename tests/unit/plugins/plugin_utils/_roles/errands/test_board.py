@@ -185,18 +185,15 @@ def test_hosts_run_issuer_tasks_one_by_one_and_notify_together():
     assert first[1] == second[1]
 
 
-@pytest.mark.parametrize(
-    ("result", "is_hidden", "is_shown"),
-    [({}, False, True), ({}, True, False), ({"_ansible_no_log": True}, False, False)],
-)
-def test_a_task_with_no_log_leaves_no_message_on_the_board(tmp_path, result, is_hidden, is_shown):
+@pytest.mark.parametrize("is_hidden", [False, True])
+def test_a_task_with_no_log_leaves_no_message_on_the_board(tmp_path, is_hidden):
     board = post("web1", kinds.RunIssuerTasks(path="/issue.yml", variables={}))
     describe_work("web1")
 
-    running.record_failure(board, 0, {"msg": "the password is 4711", **result}, is_hidden)
+    running.record_failure(board, 0, {"msg": "the password is 4711"}, is_hidden)
 
     assert "a task of the issuer failed" in board.collect_answers()[0].failure.message
-    assert any("the password" in path.read_text() for path in tmp_path.iterdir()) is is_shown
+    assert any("the password" in path.read_text() for path in tmp_path.iterdir()) is not is_hidden
 
 
 def test_the_files_are_private(tmp_path):
