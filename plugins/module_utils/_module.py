@@ -5,10 +5,10 @@
 
 Invariants:
 
-- A flow's result contains no secret, so it is not masked: Ansible's masking replaces every substring that equals a
-  secret argument, which destroys key IDs and base64. ``invocation`` is masked here, by whole values.
-- The entry in the host's system log is masked in the same way. There, Ansible's masking misses passphrases with quotes
-  or backslashes, and reveals short ones by the gaps that they leave.
+- A flow's result contains no secret, and is returned intact. Ansible registers the ``no_log`` options as secrets when
+  it validates them, and masks them only in what it displays or logs.
+- ``invocation`` and the entry in the host's system log are masked here, by whole values. Ansible alone would log the
+  relay, and a key or PIN that was pasted into another option.
 - The result carries a digest, which the action verifies, so a result that was rewritten in transit is refused.
 - A ``KeyopsError`` is reported with its message and class. Any other exception is a defect: its class and source line
   are reported, but never its message or variables, which could contain key material.
@@ -22,7 +22,6 @@ import atexit
 import gc
 import json
 import resource
-import sys
 import traceback
 from typing import Any, Callable
 
@@ -42,7 +41,7 @@ from ._base import (
     sudo_listing,
     supported,
 )
-from ._base.errors import AlgorithmUnavailable, AnsibleNotKnown, KeyopsError, explain_lack_of_memory, require_libraries
+from ._base.errors import AlgorithmUnavailable, KeyopsError, explain_lack_of_memory, require_libraries
 from ._base.formats import canonical
 from ._base.formats.names import escape_bytes
 from ._base.fs import selinux_labels
@@ -53,10 +52,6 @@ from ._base.remedies import Remedy
 from ._protocol.common import ArgumentSpec, TaskResult
 
 _REMEDY = "install a supported release (docs/reference/supported.md), or update keyops.lifecycle"
-_UNKNOWN_MASKING = (
-    "this ansible-core release lacks no_log_values, which keyops.lifecycle uses to mask secrets as whole values; "
-    f"{_REMEDY}"
-)
 _NO_LOG_ENTRY = (
     "this ansible-core release lacks _log_invocation, which keyops.lifecycle uses to write a module's masked options "
     "to the system log. The run continues without that"
@@ -75,8 +70,6 @@ class _Module(AnsibleModule):
 
     def _log_invocation(self) -> None:
         """Write the module's options to the system log, with secrets masked as whole values."""
-        if not _disable_substring_masking(self):
-            return
         params = self.params
         self.params = _mask_invocation(self.argument_spec, self.params)
         try:
@@ -102,8 +95,6 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
     spec = {**argument_spec, **option_specs.STEP}
     module = _Module(argument_spec=spec, supports_check_mode=True, **kwargs)
     invocation = {"module_args": _mask_invocation(spec, module.params)}
-    if not _disable_substring_masking(module):
-        return module.fail_json(msg=_UNKNOWN_MASKING, error_class=AnsibleNotKnown.__name__, invocation=invocation)
     standalone = bool(module.params["standalone"])
     if module.check_mode and not standalone:
         predictions.enter_check_mode()
@@ -205,18 +196,6 @@ def _build_module_result(module: AnsibleModule, outcome: AnyFlowResult) -> TaskR
     returned = _escape_file_names(returned)
     returned["digest"] = compute_result_digest(returned["results"], returned["relay"])
     return returned
-
-
-def _disable_substring_masking(module: AnsibleModule) -> bool:
-    """Stop Ansible from masking substrings of the result. Return False if this release masks in an unknown way.
-
-    Since 2.22, Ansible leaves the result intact. It registers the ``no_log`` options with ``module_utils.secrets``
-    when it validates them, and masks only what it logs or displays. That stays in effect.
-    """
-    if hasattr(module, "no_log_values"):
-        module.no_log_values.clear()
-        return True
-    return "ansible.module_utils.secrets" in sys.modules
 
 
 def _can_mask_log() -> bool:

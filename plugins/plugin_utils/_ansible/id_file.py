@@ -4,19 +4,19 @@
 
 """The file of IDs and log heads on the controller (docs/formats.md).
 
-ansible-core 2.22 masks every value of an encrypted variables file wherever it occurs in output, even one digit in an
-ID. The file has only public values that the collection computed, and no option of a task.
+Ansible masks every value of an encrypted variables file wherever it occurs in output, even one digit in an ID. The
+file has only public values that the collection computed, and no option of a task.
 """
 
 from __future__ import annotations
 
-import importlib
-import importlib.util
 import json
 import os
 import time
 from collections.abc import Mapping
 from pathlib import Path
+
+from ansible.module_utils.secrets import mask_secrets
 
 from ...module_utils._base import messages
 from ...module_utils._base.messages import Message
@@ -25,7 +25,6 @@ from .._state.vault.controller_state import get_state_directory
 
 #: The path may be masked, too.
 _PAGE = "(docs/reference/supported.md, Masked IDs)"
-_SECRETS = "ansible.module_utils.secrets"
 
 
 def record(module: str, host: str, values: Mapping[str, object], check_mode: bool) -> str | None:
@@ -49,7 +48,7 @@ def record(module: str, host: str, values: Mapping[str, object], check_mode: boo
         return None
 
     for name, value in values.items():
-        if _is_masked(str(value)):
+        if mask_secrets(str(value)) != str(value):
             remedy = Remedy(f"read it from {path} {_PAGE}")
             messages.report(Message("masked-id", f"Ansible masks part of {name} in its output", remedy))
     return str(path)
@@ -61,10 +60,3 @@ def _append(path: Path, line: str) -> None:
     descriptor = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW, 0o600)
     with os.fdopen(descriptor, "ab") as file:
         file.write(f"{line}\n".encode())
-
-
-def _is_masked(text: str) -> bool:
-    """Return whether Ansible would mask part of this text in its output."""
-    if not importlib.util.find_spec(_SECRETS):
-        return False
-    return importlib.import_module(_SECRETS).mask_secrets(text) != text

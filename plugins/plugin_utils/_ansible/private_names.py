@@ -109,7 +109,6 @@ NAMES = {
     "split_host_pattern": PrivateName(_FAILS, "check a host pattern", "ansible.inventory.manager"),
     "LookupModule": PrivateName(_FAILS, "match a host pattern", "ansible.plugins.lookup.inventory_hostnames"),
     # On hosts, where _module.py handles their absence
-    "no_log_values": PrivateName(_FAILS, "mask secrets as whole values"),
     "_log_invocation": PrivateName(_WARNS, "write a module's masked options to the system log"),
     "_diff": PrivateName(_SILENT, "return a diff only with --diff"),
 }

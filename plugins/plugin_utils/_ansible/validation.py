@@ -47,8 +47,8 @@ def read(spec: ArgumentSpec, given: dict[str, Any]) -> tuple[dict[str, Any], lis
 def _unmark_dictionaries(spec: ArgumentSpec) -> ArgumentSpec:
     """Return the spec without ``no_log`` on dictionaries, such as an issuer.
 
-    ansible-core 2.22 would mask each of their values in all later output: the role ``tls`` in a path, or ``days`` in
-    a key ID. The secrets among them are registered when they are validated with the issuer's own spec.
+    Ansible would mask each of their values in all later output: the role ``tls`` in a path, or ``days`` in a key ID.
+    The secrets among them are registered when they are validated with the issuer's own spec.
     """
     unmarked = {}
     for name, option in spec.items():

@@ -208,7 +208,6 @@ class _ModuleProcess:
     def __init__(self, options: dict, check_mode: bool) -> None:
         self.params = options
         self.check_mode = check_mode
-        self.no_log_values: set[str] = set()
         self.result: dict = {}
 
     def start(self, argument_spec: dict, supports_check_mode: bool) -> _ModuleProcess:

@@ -20,6 +20,7 @@ import pytest
 from ansible.errors import AnsibleConnectionFailure
 from ansible.inventory.manager import InventoryManager
 from ansible.module_utils import basic
+from ansible.module_utils.secrets import mask_secrets
 from ansible.parsing.dataloader import DataLoader
 from ansible.playbook.block import Block
 from ansible.playbook.play import Play
@@ -52,8 +53,6 @@ USERS = [
     PLUGINS / "plugin_utils/_ansible/module_runner.py",
     PLUGINS / "module_utils/_module.py",
 ]
-#: Whether Ansible masks registered secrets in its output, as it does since 2.22.
-REGISTERS_SECRETS = "ansible.module_utils.secrets" in sys.modules
 
 
 class Without:
@@ -204,7 +203,7 @@ USES = {
     "split_host_pattern": lambda _: ansible_internals.split_pattern("web:!db"),
     "LookupModule": lambda release: ansible_internals.list_matches("all", {"all": ["web1"]}, release.loader),
 }
-ON_HOSTS = ("no_log_values", "_log_invocation", "_diff")
+ON_HOSTS = ("_log_invocation", "_diff")
 
 
 @pytest.fixture
@@ -297,19 +296,15 @@ def run_on_host_without(name):
     )
     assert done.stdout, done.stderr
     result = json.loads(done.stdout)
-    result.pop("_ansible_new_secrets", None)  # with it, ansible-core 2.22 tells the controller what to mask
+    result.pop("_ansible_new_secrets", None)  # with it, Ansible tells the controller what to mask
     assert pin not in json.dumps(result) + done.stderr
     return result, done.stderr
 
 
-def test_a_module_needs_no_log_values_unless_ansible_registers_secrets():
-    result, log = run_on_host_without("no_log_values")
-    if REGISTERS_SECRETS:
-        assert result["changed"]
-        assert "Invoked" in log
-    else:
-        assert (result["error_class"], log) == ("AnsibleNotKnown", "")
-        assert_explains(result["msg"], "no_log_values")
+def test_a_module_logs_its_masked_options():
+    result, log = run_on_host_without("an_unused_name")
+    assert result["changed"]
+    assert "Invoked with pin=" in log
 
 
 def test_a_module_logs_nothing_that_it_cannot_mask():
@@ -323,13 +318,10 @@ def test_a_module_returns_its_diff_if_it_cannot_see_whether_that_is_wanted():
     assert result["diff"] == [{"before": "", "after": "new"}]
 
 
-def test_validation_registers_secrets_where_ansible_masks_by_registration():
+def test_validation_registers_secrets():
     pin = secrets.token_hex(8)
     validation.read({"pin": {"type": "str", "no_log": True}}, {"pin": pin})
-    if REGISTERS_SECRETS:
-        assert pin not in sys.modules["ansible.module_utils.secrets"].mask_secrets(f"the PIN is {pin}")
-    else:
-        assert "remove_values(kwargs, self.no_log_values)" in Path(basic.__file__).read_text()
+    assert pin not in mask_secrets(f"the PIN is {pin}")
 
 
 def list_private_names(path):
