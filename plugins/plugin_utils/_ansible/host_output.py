@@ -136,7 +136,7 @@ def _format_as_one_line(value: Any) -> str:
 
 
 def _get_message(warning: Any) -> str:
-    """Return the text of a warning, which modules send as an object since ansible-core 2.19."""
+    """Return the text of a warning, which modules send as an object."""
     return str(_get_event(warning).get("msg", warning))
 
 

@@ -27,8 +27,8 @@ from pathlib import Path
 
 from ...module_utils import _step_server
 
-#: Where the Base64 of the zip file begins in Ansible's script: before ansible-core 2.19, and since.
-_START_OF_CODE = re.compile(rb"\n(?:    ZIPDATA = |zip_data=)'")
+#: Where the Base64 of the zip file begins in Ansible's script.
+_START_OF_CODE = re.compile(rb"\nzip_data='")
 _MODULE_UTILS = "ansible_collections.keyops.lifecycle.plugins.module_utils"
 #: What Ansible's script and every module import.
 _COMMON_IMPORTS = ("base64", "pkgutil", "runpy", "tempfile", f"{_MODULE_UTILS}._module")

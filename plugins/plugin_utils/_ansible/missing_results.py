@@ -11,8 +11,8 @@ from collections.abc import Mapping
 
 from ...module_utils._base.formats.names import escape_controls
 
-#: How Ansible's message begins since ansible-core 2.19, and before. It has another for an interpreter that is missing.
-_UNPARSED = ("Module result deserialization failed", "MODULE FAILURE")
+#: How Ansible's message begins. It has another for an interpreter that is missing.
+_UNPARSED = "Module result deserialization failed"
 _MAX_CAUSE_LENGTH = 300
 #: How Python, shells and version managers such as pyenv state a failure.
 _FAILURE = re.compile("error|not found|no such file|not installed|permission denied|cannot execute", re.IGNORECASE)

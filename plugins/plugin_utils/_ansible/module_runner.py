@@ -4,8 +4,8 @@
 
 """The use of Ansible's private API by actions: their task, their connection, and the way of a module to its host.
 
-private_names.py lists each private name, and what happens if a release of ansible-core lacks it. Signatures vary
-between ansible-core 2.16 and 2.22, so the overrides pass on any further arguments and return values.
+private_names.py lists each private name, and what happens if a release of ansible-core lacks it. A release may also
+change a signature, so the overrides pass on the arguments that they do not need.
 """
 
 from __future__ import annotations
@@ -60,11 +60,11 @@ OWN_PLUGIN_FAILED = re.compile(r"The (?:filter|lookup) plugin 'keyops\.lifecycle
 _UNEVALUATED = "__keyops_unevaluated"
 #: Where Ansible's script for a host ends its definitions, and starts to unpack and run the module.
 _START_OF_MAIN = b"\nif __name__ == "
-#: The releases of ansible-core, and the plugins, with which a ``HostProcess`` is known to work.
-_RELEASES_WITH_PROCESS = tuple(f"2.{minor}." for minor in range(16, 23))
+#: The releases of ansible-core that are known to work with a ``HostProcess``, and to pack the same files when they are
+#: given the lists of imports. Any other release runs without these two optimisations.
+_KNOWN_RELEASES = ("2.22.",)
+#: The plugins with which a ``HostProcess`` is known to work.
 _PLUGINS_WITH_PROCESS = re.compile(r"ansible(_collections\.ansible\.builtin)?\.plugins\.(connection\.ssh|become\.sudo)")
-#: The releases of ansible-core that are known to pack the same files when they are given the lists of imports.
-_RELEASES_WITH_IMPORT_LISTS = tuple(f"2.{minor}." for minor in range(19, 23))
 #: Without any of these, a module is not sent: its secrets or its output would have less protection.
 _MODULE_METHODS = (
     "_execute_module",
@@ -408,7 +408,7 @@ class ModuleRunner(ActionBase):
             raise OptionError(
                 "async and ANSIBLE_KEEP_REMOTE_FILES would leave passphrases in files on the host: remove them"
             )
-        if not self._connection.has_pipelining or (become and not getattr(become, "pipelining", become.name != "su")):
+        if not self._connection.has_pipelining or (become and not become.pipelining):
             raise OptionError(
                 f"the connection {self._connection.transport!r} with this become method cannot pipeline modules, so "
                 "passphrases would be written to files on the host; use a connection that can (such as ssh, local, "
@@ -492,9 +492,9 @@ class ModuleRunner(ActionBase):
     def _configure_module(self, module_name: str, module_args: dict[str, Any], task_vars: dict[str, Any]) -> Any:
         """Build the module's payload, and then mask the secrets in its options."""
         with _garbage_collector_disabled(), _supply_import_lists():
-            built = super()._configure_module(module_name, module_args, task_vars)
+            module, path = super()._configure_module(module_name, module_args, task_vars)
         self.mask_module_options(module_args)
-        return _edit_script(built, self._speed_up_imports)
+        return dataclasses.replace(module, b_module_data=self._speed_up_imports(module.b_module_data)), path
 
     def _speed_up_imports(self, script: bytes) -> bytes:
         """Return a module's script with the faster importer, and with bytecode if the controller's Python runs it."""
@@ -659,7 +659,7 @@ def _get_position(element: Any) -> str:
 
 def _supports_process(connection: Any) -> bool:
     """Return whether a ``HostProcess`` is known to work with this Ansible, connection and become method."""
-    if not release.__version__.startswith(_RELEASES_WITH_PROCESS):
+    if not release.__version__.startswith(_KNOWN_RELEASES):
         return False
     if not _PLUGINS_WITH_PROCESS.fullmatch(type(connection).__module__):
         return False
@@ -722,16 +722,6 @@ def _is_output_json() -> bool:
     return "json" in C.DEFAULT_STDOUT_CALLBACK
 
 
-def _edit_script(built: tuple[Any, ...], edit: Callable[[bytes], bytes]) -> tuple[Any, ...]:
-    """Return the result of ``_configure_module`` with an edited script."""
-    if dataclasses.is_dataclass(built[0]):  # since ansible-core 2.19
-        module: Any = built[0]
-        script = edit(module.b_module_data)
-        return dataclasses.replace(module, b_module_data=script), *built[1:]
-    style, shebang, script, path = built
-    return style, shebang, edit(script), path
-
-
 def insert_importer(script: bytes) -> bytes:
     """Make a host's script install the importer before it loads anything from its zip file.
 
@@ -774,7 +764,7 @@ def require_evaluated(options: Mapping[str, Any]) -> None:
 
 
 def _get_warning_text(warning: Any) -> str:
-    """Return the text of one of Ansible's own warnings, which are objects since ansible-core 2.19."""
+    """Return the text of a warning. Ansible's own are objects, and an action's are strings."""
     event = getattr(warning, "event", None)
     return str(event.msg if event else warning)
 
@@ -795,7 +785,7 @@ def _supply_import_lists() -> Iterator[None]:
     """Give Ansible the imports of this collection's files while it packs one module, instead of their syntax trees."""
     module_common = private_names.import_owner("_compile_module_ast")
     parse = private_names.find(module_common, "_compile_module_ast")
-    if parse is None or not release.__version__.startswith(_RELEASES_WITH_IMPORT_LISTS):
+    if parse is None or not release.__version__.startswith(_KNOWN_RELEASES):
         yield
         return
 

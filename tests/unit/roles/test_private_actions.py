@@ -29,7 +29,11 @@ def run(action: str, **options: object) -> dict:
     ("action", "options", "message"),
     [
         ("_check_sudo", {"module_stderr": "sudo: sorry, you must have a tty to run sudo\n"}, "!requiretty"),
-        ("_check_sudo", {"msg": "MODULE FAILURE", "module_stderr": "no libpython\n", "rc": 127}, "127): no libpython."),
+        (
+            "_check_sudo",
+            {"msg": "Module result deserialization failed.", "module_stderr": "no libpython\n", "rc": 127},
+            "127): no libpython.",
+        ),
         ("_fail", {"failures": [{"msg": " it broke\n", "error_class": "HostError"}]}, "it broke"),
     ],
 )

@@ -193,11 +193,10 @@ def test_a_client_without_the_process_keeps_its_error_messages(script, monkeypat
     assert client.communicate()[1] == b"cause\n"
 
 
-@pytest.mark.parametrize("assignment", [b"    ZIPDATA = ", b"zip_data="])
-def test_the_code_is_taken_out_of_a_script(assignment):
+def test_the_code_is_taken_out_of_a_script():
     options = b"params=" + repr("\nzip_data='forged'").encode() + b"\n"
-    step = host_process.split_script("first", options + assignment + b"'UEsD'\n")
-    assert (step.code, step.text) == (b"UEsD", options + assignment + b"''\n")
+    step = host_process.split_script("first", options + b"zip_data='UEsD'\n")
+    assert (step.code, step.text) == (b"UEsD", options + b"zip_data=''\n")
 
 
 def test_a_script_of_an_unknown_form_is_not_split():

@@ -112,7 +112,7 @@ def test_a_file_that_is_left_to_ansible_is_parsed_once_for_all_modules(monkeypat
         parsed.append(source)
         return ast.parse(source)
 
-    monkeypatch.setattr(release, "__version__", "2.19.0")
+    monkeypatch.setattr(release, "__version__", "2.22.0")
     monkeypatch.setattr(module_common, "_compile_module_ast", parse)
     for source in (b"import os", b"import os", b"import sys"):
         with module_runner._supply_import_lists():
@@ -137,7 +137,7 @@ class Reader:
     assert ast.dump(tree) == ast.dump(ast.parse(expected))
 
 
-@pytest.mark.parametrize(("version", "is_replaced"), [("2.18.9", False), ("2.19.0", True), ("2.23.0", False)])
+@pytest.mark.parametrize(("version", "is_replaced"), [("2.22.0", True), ("2.99.0", False)])
 def test_ansibles_parser_is_replaced_only_on_tested_releases_and_always_restored(monkeypatch, version, is_replaced):
     monkeypatch.setattr(release, "__version__", version)
     original = module_common._compile_module_ast

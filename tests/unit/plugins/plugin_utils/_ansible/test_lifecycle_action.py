@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import gc
 import json
+from dataclasses import dataclass
 from pathlib import Path
 from types import SimpleNamespace
 from typing import ClassVar
@@ -31,6 +32,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 
 
+@dataclass
+class BuiltModule:
+    b_module_data: bytes
+
+
 @pytest.mark.parametrize("enabled", [True, False])
 @pytest.mark.parametrize("fails", [True, False])
 def test_garbage_collection_is_off_while_a_module_is_built_and_then_as_before(
@@ -38,7 +44,7 @@ def test_garbage_collection_is_off_while_a_module_is_built_and_then_as_before(
 ) -> None:
     seen = []
 
-    built = ("new", "#!python", b"script", "path")
+    built = (BuiltModule(b"script"), "path")
 
     def build(*_arguments: object) -> tuple:
         seen.append(gc.isenabled())
@@ -216,16 +222,16 @@ class Connection:
 
 
 class Become:
-    def __init__(self, name: str) -> None:
-        self.name = name
+    def __init__(self, pipelining: bool) -> None:
+        self.pipelining = pipelining
 
 
 @pytest.mark.parametrize(
     ("connection", "works"),
     [
-        *((Connection("ssh", True), True), (Connection("ssh", True, Become("sudo")), True)),
+        *((Connection("ssh", True), True), (Connection("ssh", True, Become(True)), True)),
         *((Connection("community.docker.docker", True), True), (Connection("containers.podman.podman", True), True)),
-        *((Connection("ssh", True, Become("su")), False), (Connection("amazon.aws.aws_ssm", False), False)),
+        *((Connection("ssh", True, Become(False)), False), (Connection("amazon.aws.aws_ssm", False), False)),
     ],
 )
 def test_any_connection_that_can_pipeline_works(connection: Connection, works: bool) -> None:

@@ -13,7 +13,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import m
 
 
 def explain(error_output):
-    return missing_results.explain({"msg": "MODULE FAILURE", "module_stderr": error_output, "rc": 1})
+    return missing_results.explain(
+        {"msg": "Module result deserialization failed.", "module_stderr": error_output, "rc": 1}
+    )
 
 
 def test_a_python_without_its_library_names_the_missing_module(tmp_path):
