@@ -15,7 +15,7 @@ author:
 description:
   - Only the collection's roles and playbooks use this lookup. It may change in any release.
   - Returns whether the C(key) of an item of C(keyops_keys) is a C(pkcs11:) URI. The items' other options, such as
-    PINs, are not evaluated, unless an expression builds the list before ansible-core 2.19.
+    PINs, are not evaluated, unless an expression builds the list.
   - The result is false if the list cannot be evaluated yet.
 """
 

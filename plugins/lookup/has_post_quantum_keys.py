@@ -14,7 +14,7 @@ author:
   - keyops.lifecycle maintainers (@keyops)
 description:
   - Returns whether the C(algorithm) of an item of C(keyops_keys) is post-quantum. The items' other options, such as
-    passphrases, are not evaluated, unless an expression builds the list before ansible-core 2.19.
+    passphrases, are not evaluated, unless an expression builds the list.
   - The result is false if the list cannot be evaluated yet.
 """
 

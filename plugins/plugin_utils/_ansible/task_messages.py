@@ -89,7 +89,7 @@ def display(reported: Iterable[Message], host: str = "") -> None:
 def warn_at_once(screen: Any, text: str) -> None:
     """Have Ansible's ``Display`` show a warning, unless it has shown that text already.
 
-    Since 2.19, a context variable diverts a task's warnings to its result, which ``display_ok_hosts=false`` hides.
+    A context variable diverts a task's warnings to its result, which ``display_ok_hosts=false`` hides.
     """
     contextvars.Context().run(screen.warning, text)
 

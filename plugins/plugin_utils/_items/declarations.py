@@ -5,8 +5,8 @@
 """An item of ``keyops_keys`` as a typed, frozen value. No other file expands an item or normalizes its spelling.
 
 - An action or filter creates one ``Declaration`` for each item, and passes that on.
-- An item is parsed at most once, on first use. Since ansible-core 2.19, reading a filter's input evaluates it, so the
-  secrets of an item that a filter skips, and those within an ``issuer``, need not be available.
+- An item is parsed at most once, on first use. Reading a filter's input evaluates it, so the secrets
+  of an item that a filter skips, and those within an ``issuer``, need not be available.
 - An invalid item has a ``mistake``, and can still be read: it must not stop an audit, or another host's task.
   declared_keys.py refuses it before any module receives it.
 - The repr has no values, because even ``key`` may contain a PIN.

@@ -198,7 +198,7 @@ def explain_unquoted(name: str, value: object) -> str:
 def refuse_numeric_owner(owner: object, variables: Mapping[str, object]) -> None:
     """Raise OptionError if a task's owner is a ``keyops_key_owner`` that YAML has read as a number.
 
-    Before ansible-core 2.19, a template converts the number to a string, so the option itself does not show it.
+    A template may have converted the number to a string, so the option itself need not show it.
     """
     written = variables.get("keyops_key_owner")
     if isinstance(written, (int, float)) and owner == str(written):

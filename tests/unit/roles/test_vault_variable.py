@@ -35,11 +35,6 @@ def test_no_template_evaluates_the_credentials_of_disks() -> None:
     assert not find_files(r"(?m)(?:\{\{|when:|^ +or ).*(?<!'declared_as': ')\bkeyops_disks\b")
 
 
-def test_no_variable_holds_all_variables_of_hosts() -> None:
-    """Before ansible-core 2.19, that evaluates each of them."""
-    assert not find_files(r"map\('extract', hostvars\)(?: \| list)? \}\}")
-
-
 @pytest.mark.parametrize("path", SPECS, ids=lambda path: path.parents[1].name)
 def test_argument_specs_list_it_only_as_an_alias(path: Path) -> None:
     """Without the alias, Ansible would refuse it as a role parameter."""

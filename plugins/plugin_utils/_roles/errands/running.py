@@ -67,8 +67,6 @@ class Work(TypedDict):
 def describe_work(routine: str, variables: Mapping[str, Any]) -> Work:
     """Plan the round if that is still to do, and return the part of the host that has these variables."""
     work = Work(at_hosts=[], at_controller=[], includes=[], own=[], continues=False, next_file="next_step.yml")
-    if "inventory_hostname" not in variables:  # ansible-core 2.16 evaluates an include's name again, for its directory
-        return work
     host = str(variables["inventory_hostname"])
     board = Board(routine, host)
     board.plan(variables["ansible_play_batch"])

@@ -291,10 +291,7 @@ def _describe_cut_value(hosts: Iterable[Host]) -> Message:
 
 
 def report_unquoted(host: Host) -> list[str]:
-    """Return a message if YAML has read the host's ``keyops_key_owner`` as a number, because it lacks quotes.
-
-    A module cannot detect this before ansible-core 2.19, where a template converts the number to a string.
-    """
+    """Return a message if YAML has read the host's ``keyops_key_owner`` as a number, because it lacks quotes."""
     owner = host.variables.get(_OWNER)
     if not isinstance(owner, (int, float)):
         return []

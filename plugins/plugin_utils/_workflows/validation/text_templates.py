@@ -5,13 +5,12 @@
 """Render the templates that only compose a text, such as ``{{ key_dir }}/{{ inventory_hostname }}.key``.
 
 Ansible compiles a template each time that it renders it, which would be a third of the work of validate. This file
-compiles it once. It declines every template, input and result that a release of ansible-core may treat differently from
-plain Jinja, so the caller gets either Ansible's result or none.
+compiles it once. It declines every template and input that Ansible may treat differently from plain Jinja, so the
+caller gets either Ansible's result or none.
 """
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from functools import cache
 
@@ -20,8 +19,6 @@ from jinja2 import nodes
 
 #: Jinja's own filters that turn a text into a text.
 _FILTERS = ("lower", "upper", "replace", "trim")
-#: Before ansible-core 2.19, a result that reads as a Python literal may be converted, and braces rendered again.
-_FINAL_TEXT = re.compile(r"(?!True|False|None)[A-Za-z/][^{'\"]*")
 _ENVIRONMENT = jinja2.Environment(undefined=jinja2.StrictUndefined)  # noqa: S701  # the result is not HTML
 _ENVIRONMENT.globals.clear()
 
@@ -32,10 +29,9 @@ def render(text: str, inputs: Mapping[str, object]) -> str | None:
     if template is None or not all(isinstance(value, str) and "{" not in value for value in inputs.values()):
         return None
     try:
-        result = template.render(inputs)
+        return template.render(inputs)
     except (jinja2.UndefinedError, TypeError):  # Ansible words the error
         return None
-    return result if _FINAL_TEXT.fullmatch(result) else None
 
 
 @cache

@@ -170,10 +170,6 @@ def test_closing_tasks_follow_a_last_errand_at_once_unless_another_host_needs_a_
     assert describe_work("web1")["next_file"] == next_file
 
 
-def test_the_next_file_has_a_name_even_without_a_host():
-    assert running.describe_work("provision", {})["next_file"] == "next_step.yml"
-
-
 def test_hosts_run_issuer_tasks_one_by_one_and_notify_together():
     for host in HOSTS[:2]:
         tasks = kinds.RunIssuerTasks(path="/issue.yml", variables={})

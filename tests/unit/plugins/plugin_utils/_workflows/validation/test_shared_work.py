@@ -48,6 +48,10 @@ def spy(owner, name):
     "text",
     [
         "{{ host }}",
+        "{{ digits }}",
+        "{{ truth }}",
+        "['{{ digits }}']",
+        "{{ '{' }}{ host }}",
         "{{ directory }}/{{host}}.key ",
         "CN= {{- host | lower ~ '.' ~ digits }}{# a comment #}",
         "{{ host | upper | replace('-', '_') }}{{ padded | trim }}",
@@ -62,8 +66,6 @@ def test_composed_text_is_the_same_as_from_ansible(text):
 @pytest.mark.parametrize(
     ("text", "inputs"),
     [
-        ("{{ digits }}", INPUTS),
-        ("{{ truth }}", INPUTS),
         ("{{ host }}\n", INPUTS),
         ("{{ host ~ '\\n' }}", INPUTS),
         ("{{ host | basename }}", INPUTS),
