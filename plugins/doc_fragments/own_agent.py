@@ -46,7 +46,7 @@ options:
     description: >-
       Path of the agent's ML-KEM key, which must match their
       O(keyops.lifecycle.key_archive#module:recovery_groups[].agents[].post_quantum_certificate). Needed for shares that
-      have the post-quantum layer. This machine then needs cryptography 48 or later. The default is C(post-quantum.key)
+      have the post-quantum layer. The default is C(post-quantum.key)
       in the directory of O(encryption_key).
     type: path
   post_quantum_key_passphrase:

@@ -72,8 +72,7 @@ options:
           post_quantum_certificate:
             description: >-
               The agent's ML-KEM certificate, as PEM text. If set, a post-quantum encryption layer is added to the
-              agent's shares before they are stored. Requires cryptography 48 or later on the controller, but not on
-              hosts.
+              agent's shares before they are stored. The controller adds it, so hosts need no support for ML-KEM.
             type: str
   minimum_threshold:
     description:

@@ -141,8 +141,7 @@ options:
           post_quantum_certificate:
             description: >-
               The owner's ML-KEM certificate in PEM format. With O(exports[].password_to.vault), it adds a post-quantum
-              layer to the message in the vault. An export of an ML-KEM key needs it. Requires cryptography 48 or later
-              on the controller.
+              layer to the message in the vault. An export of an ML-KEM key needs it.
             type: str
       encrypt_to:
         description: Wrap the file in an envelope that only the owner can decrypt.

@@ -136,11 +136,7 @@ def _read_issuer_keys(server: Server, mount: str) -> list[Any]:
                 f"the library cryptography cannot verify the algorithm of a CA at {mount}, so it is unknown whether "
                 "that engine has issued the certificate; upgrade the library on the controller"
             ) from error
-        # Older versions report an unknown algorithm as malformed.
-        raise VaultError(
-            f"the PKI engine at {mount} has a malformed CA certificate; check its issuers. If one has an ML-DSA key, "
-            "upgrade cryptography on the controller instead"
-        ) from error
+        raise VaultError(f"the PKI engine at {mount} has a malformed CA certificate; check its issuers") from error
 
 
 def _read_entry(server: Server, path: str) -> _Entry:

@@ -49,7 +49,7 @@ def find_errors(document: object) -> list[SchemaProblem]:
         from jsonschema import Draft202012Validator  # takes 0.1 s, and only a policy document needs it
     except ImportError as error:
         raise PolicyError(
-            "the policy cannot be validated without the Python library jsonschema 4.10 or later on the controller",
+            "the policy cannot be validated without the Python library jsonschema on the controller",
             Remedy("Install the collection's requirements.txt for the Python that runs Ansible"),
         ) from error
 

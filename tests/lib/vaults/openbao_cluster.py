@@ -431,7 +431,7 @@ class Cluster:
 
 def _create_certificates(directory: Path) -> None:
     """Create a test CA and one TLS certificate for all nodes, with openssl."""
-    # Python 3.13 requires keyUsage in the CA certificate, and authorityKeyIdentifier in the certificates it issues.
+    # Python requires keyUsage in the CA certificate, and authorityKeyIdentifier in the certificates it issues.
     names = "subjectAltName=IP:127.0.0.1,DNS:localhost\nextendedKeyUsage=serverAuth\nauthorityKeyIdentifier=keyid\n"
     (directory / "san").write_text(names)
     ca_options = ["-subj", "/CN=test authority", "-addext", "keyUsage=critical,keyCertSign,cRLSign"]

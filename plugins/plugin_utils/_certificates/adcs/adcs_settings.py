@@ -87,8 +87,8 @@ def read(params: Options) -> AdcsSettings:
 def _require_library(uses_kerberos: bool) -> None:
     if uses_kerberos and importlib.util.find_spec("requests_gssapi") is None:
         raise MissingLibrary(
-            "issuer.adcs: Kerberos requires the Python library requests-gssapi 1.4 or later on the controller; install "
-            "it, or set username and password"
+            "issuer.adcs: Kerberos requires the Python library requests-gssapi on the controller; install it, or "
+            "set username and password"
         )
     if not uses_kerberos and importlib.util.find_spec("requests_ntlm") is None:
         raise MissingLibrary(

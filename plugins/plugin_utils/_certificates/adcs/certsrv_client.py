@@ -131,12 +131,11 @@ def _build_kerberos_login() -> Any:
     """Return a handler that uses the ticket of the controller's user, bound to the server's TLS certificate."""
     try:
         import requests_gssapi  # an optional library
-
-        return requests_gssapi.HTTPSPNEGOAuth(channel_bindings="tls-server-end-point")
-    except (ImportError, TypeError) as error:  # older releases lack the argument
+    except ImportError as error:
         raise MissingLibrary(
-            f"Kerberos requires the Python library requests-gssapi 1.4 or later on the controller ({error}); install it"
+            f"Kerberos requires the Python library requests-gssapi on the controller ({error}); install it"
         ) from error
+    return requests_gssapi.HTTPSPNEGOAuth(channel_bindings="tls-server-end-point")
 
 
 def _build_bounded_adapter() -> requests.adapters.HTTPAdapter:

@@ -91,10 +91,6 @@ class _Page(HTMLParser):
     def handle_data(self, data: str) -> None:
         self._current.append(data)
 
-    def parse_marked_section(self, i: int, report: int = 1) -> int:
-        """Skip ``<![...>`` as browsers do. Older versions of Python raise AssertionError for an unknown keyword."""
-        return self.parse_bogus_comment(i)
-
     def get_text(self, identifier: str) -> str:
         """Return the text with this ID in one line, or "" if the page has none."""
         return " ".join("".join(self.texts.get(identifier, ())).split())

@@ -41,7 +41,7 @@ try:
 except ImportError:
     _HAS_LIBRARIES = False
 else:
-    _HAS_LIBRARIES = hasattr(urllib3.HTTPResponse, "read1")  # since 2.2; a distribution may have an older one
+    _HAS_LIBRARIES = True
 
 _Item = TypeVar("_Item")
 _Result = TypeVar("_Result")
@@ -71,8 +71,8 @@ class Server:
         """Prepare a client for an OpenBao or HashiCorp Vault server. Raise OptionError without its libraries."""
         if not _HAS_LIBRARIES:
             raise OptionError(
-                "vault.backend: openbao requires the Python libraries certifi and urllib3 2.2 or later on the "
-                "controller; install the collection's requirements-openbao.txt"
+                "vault.backend: openbao requires the Python libraries certifi and urllib3 on the controller; "
+                "install the collection's requirements-openbao.txt"
             )
         self.options = options
         self._outage = outages.Outage(options)

@@ -44,8 +44,7 @@ def translate_errors(options: ServerOptions) -> Iterator[None]:
             remedy = "vault.ca_cert is not set: set it to the file with the CA certificate of your servers"
         if "key usage extension" in str(error) or "Key Identifier" in str(error):
             remedy = (
-                "Python 3.13 requires this extension: have the certificate reissued with it "
-                "(docs/how-to/openbao.md, TLS)"
+                "Python requires this extension: have the certificate reissued with it (docs/how-to/openbao.md, TLS)"
             )
         raise VaultUnavailable(
             f"vault.url: the TLS connection to {options.url} fails ({_extract_tls_reason(error)}); {remedy}"

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.asymmetric import ec, mldsa
 from issuers import authorities
 from issuers.authorities import CaFiles, authority, signed_by_openssl, verify_with_openssl
 from issuers.scripted_acme import run_module
@@ -208,7 +208,6 @@ def test_the_limits_of_each_path_apply(tmp_path: Path) -> None:
 
 
 def test_ml_dsa_is_verified_and_an_unknown_algorithm_proves_nothing(tmp_path: Path) -> None:
-    mldsa = pytest.importorskip("cryptography.hazmat.primitives.asymmetric.mldsa")
     key = mldsa.MLDSA65PrivateKey.generate()
     name = x509.Name.from_rfc4514_string("CN=CA")
     csr = x509.load_pem_x509_csr(authorities.create_csr(tmp_path, "web").encode())

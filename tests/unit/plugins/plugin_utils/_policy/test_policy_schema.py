@@ -129,6 +129,6 @@ def test_only_a_document_needs_the_library(monkeypatch: pytest.MonkeyPatch) -> N
     with_library = policy_loading.load_policy({"extends": "cnsa-2.0"})
     monkeypatch.setitem(sys.modules, "jsonschema", None)
     assert policy_loading.load_policy("cnsa-2.0") == with_library
-    with pytest.raises(PolicyError, match=r"jsonschema 4\.10 or later on the controller") as caught:
+    with pytest.raises(PolicyError, match="jsonschema on the controller") as caught:
         policy_loading.load_policy({"extends": "cnsa-2.0"})
     assert "requirements.txt" in caught.value.remedy.text
