@@ -70,7 +70,7 @@ def _new_run(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 
 @pytest.fixture(autouse=True)
 def _no_masked_secrets() -> None:
-    """Forget the secrets of earlier tests, which ansible-core 2.22 would mask until the process ends.
+    """Forget the secrets of earlier tests, which Ansible would mask until the process ends.
 
     After a test with the password "a", every task would warn that its IDs are masked.
     """

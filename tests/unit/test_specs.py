@@ -104,7 +104,7 @@ def test_role_defaults_and_argument_specs_agree(role: str) -> None:
 
 @pytest.mark.parametrize("role", ROLES)
 def test_roles_mark_only_strings_as_secret(role: str) -> None:
-    """ansible-core 2.22 masks every leaf of a no_log dictionary, such as a number of days, in all output."""
+    """Ansible masks every leaf of a no_log dictionary, such as a number of days, in all output."""
     specs = yaml.safe_load((ROOT / "roles" / role / "meta" / "argument_specs.yml").read_text())
     options = specs["argument_specs"]["main"]["options"]
     assert not [name for name, option in options.items() if option.get("no_log") and option["type"] != "str"]

@@ -17,8 +17,6 @@ import os
 import pstats
 import re
 import resource
-import sys
-import threading
 import time
 from pathlib import Path
 from typing import Any
@@ -34,22 +32,15 @@ class _Profile:
     """The CPU time of the functions in all threads of this process, from now on."""
 
     def __init__(self) -> None:
-        self._threads: list[cProfile.Profile] = []
-        if sys.version_info < (3, 12):  # later, one profiler sees all threads
-            threading.setprofile(self._add_thread)
-        self._add_thread()
-
-    def _add_thread(self, *_event: object) -> None:
-        profiler = cProfile.Profile(time.thread_time if sys.version_info < (3, 12) else time.process_time)
-        self._threads.append(profiler)
-        profiler.enable()
+        self._profiler = cProfile.Profile(time.process_time)
+        self._profiler.enable()
 
     def stop(self) -> None:
-        self._threads[0].disable()
+        self._profiler.disable()
 
     def save(self, name: str) -> None:
         self.stop()
-        pstats.Stats(*self._threads).dump_stats(Path(_PROFILES or "") / f"{name}.prof")
+        pstats.Stats(self._profiler).dump_stats(Path(_PROFILES or "") / f"{name}.prof")
 
 
 def _record(process: str, worker: WorkerProcess, cpu: float) -> None:

@@ -224,7 +224,7 @@ def test_short_passphrases_destroy_nothing_and_show_nowhere(hunted: Hunted) -> N
     for task in ("Short look", "Short archive", "Short recovery"):
         (result,) = world.results(task)
         for row, key_id in zip(result["results"], short.key_ids.values(), strict=True):
-            # ansible-core 2.22 itself masks the passphrases in what callbacks get (docs/reference/supported.md).
+            # Ansible itself masks the passphrases in what callbacks get (docs/reference/supported.md).
             assert re.fullmatch(row["key_id"].replace("$REDACTED$", f"({any_passphrase})"), key_id), task
         assert "****" not in json.dumps(result)
         invocation = result.pop("invocation")["module_args"]

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""One short play with the role apply, for every version of ansible-core. ``KEYOPS_VENV`` selects the version."""
+"""One short play with the role apply."""
 
 import json
 import re

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The README's story and a scheduled verify_log on ansible-core 2.22, with all variables in one encrypted file.
+"""The README's story and a scheduled verify_log, with all variables in one encrypted file.
 
 The plays also run without Linux-only calls, and with a sudo on the controller that always fails.
 """
@@ -85,14 +85,13 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return site
 
 
-@pytest.mark.needs("ansible-core-2.22")
 def test_a_key_is_recovered_with_the_id_from_the_file(site: Path) -> None:
     key = site / "keys/mail.key"
     public_key = story.openssl("pkey", "-in", key, "-pubout")
     key.unlink()
     output = play(site, "request", host="mail1", reason="disk failed")
     request_id = json.loads((site / "state/keyops-controller/ids.jsonl").read_text())["request_id"]
-    assert request_id not in output, "this test requires ansible-core 2.22 or later (make unit-system)"
+    assert request_id not in output
     assert re.search(r"masks part of request_id in its output\.\s+Remedy: .*/state/keyops-controller/ids.jsonl", output)
     for agent in ("anna", "ben"):
         agent_command.approve(site / "keyops" / agent, site / "keys/vault.db", request_id, PASSPHRASE)

@@ -7,7 +7,6 @@
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import os
 import subprocess
 from collections.abc import Iterator
@@ -16,14 +15,6 @@ from pathlib import Path
 from harness import prerequisites
 
 ROOT = Path("/srv")
-CLONE_NEWNS = 0x20000
-
-
-def call_libc(function: str, *arguments: int) -> None:
-    """Call unshare or setns, which ``os`` has only from Python 3.12."""
-    if getattr(ctypes.CDLL(None, use_errno=True), function)(*arguments) != 0:
-        error = ctypes.get_errno()
-        raise OSError(error, f"{function}: {os.strerror(error)}")
 
 
 @contextlib.contextmanager
@@ -32,11 +23,11 @@ def mount_at_root(directory: Path) -> Iterator[None]:
     prerequisites.require("root")
     working_directory = Path.cwd()
     with open("/proc/thread-self/ns/mnt", "rb") as original_namespace:
-        call_libc("unshare", CLONE_NEWNS)
+        os.unshare(os.CLONE_NEWNS)
         try:
             subprocess.run(["mount", "--make-rprivate", "/"], check=True)
             subprocess.run(["mount", "--bind", directory, ROOT], check=True)
             yield
         finally:
-            call_libc("setns", original_namespace.fileno(), CLONE_NEWNS)
+            os.setns(original_namespace, os.CLONE_NEWNS)
             os.chdir(working_directory)

@@ -11,7 +11,6 @@ A test or stage is skipped only for a prerequisite that is listed here, never be
 
 from __future__ import annotations
 
-import importlib.metadata
 import os
 import shutil
 import subprocess
@@ -167,18 +166,7 @@ def _has_hashicorp_vault() -> bool:
     return bool(os.environ.get("KEYOPS_HASHICORP_VAULT")) or _has_conda_program("servers/vault-*/bin/vault")
 
 
-def _has_masking_ansible() -> bool:
-    """Return whether this environment's ansible-core masks the values of encrypted variables, as 2.22 and later do."""
-    major, minor = importlib.metadata.version("ansible-core").split(".")[:2]
-    return (int(major), int(minor)) >= (2, 22)
-
-
 _OTHER_PREREQUISITES = {
-    "ansible-core-2.22": Prerequisite(
-        "ansible-core 2.22, which needs Python 3.13",
-        f"put python3.15 on the PATH, or {_FROM_CONDA_FORGE}; then run `make unit-system`",
-        _has_masking_ansible,
-    ),
     "root": Prerequisite("root", "run the tests as root", _is_root),
     "namespaces": Prerequisite(
         "user namespaces", "allow unprivileged user namespaces, or run the tests as root", _can_create_namespaces

@@ -72,9 +72,9 @@ def add_bytecode(packed: bytes, module_utils: bool) -> bytes:
 
 
 def keep_bytecode() -> None:
-    """Let Ansible add bytecode to what it packs; ansible-core before 2.19 keeps it in another form."""
-    kept: Any = getattr(module_common, "_CachedModule", None)
-    if kept is None or kept.dump.__module__ != module_common.__name__:  # or an earlier call has replaced it
+    """Let Ansible add bytecode to what it packs."""
+    kept: Any = module_common._CachedModule
+    if kept.dump.__module__ != module_common.__name__:  # an earlier call has replaced it
         return
     dump = kept.dump
     load = kept.load

@@ -15,7 +15,6 @@ import os
 import re
 
 from ansible.plugins.callback import CallbackBase
-from ansible.release import __version__
 from ansible.utils.display import Display
 
 DOCUMENTATION = """
@@ -25,10 +24,8 @@ short_description: Note deprecation warnings in a file
 description: For the tests of this checkout alone.
 """
 
-#: Ansible announces the end of its support for a Python version. Tests use old versions on purpose.
+#: Ansible announces the end of its support for a Python version. Test hosts have old versions on purpose.
 _OLD_PYTHON = re.compile(r"(?:require|support for) Python \d", re.IGNORECASE)
-#: ansible-core 2.16.20 warns of its own task that validates arguments of roles. Newer versions would detect ours.
-_ROLE_VALIDATION = "Using a mapping for `action`"
 
 
 def note_deprecations(path: str) -> None:
@@ -36,8 +33,7 @@ def note_deprecations(path: str) -> None:
     test = os.environ.get("PYTEST_CURRENT_TEST", "")
     for message in Display()._deprecations:
         line = " ".join(f"{message} {test}".split())
-        is_ansibles_own = __version__.startswith("2.16.") and _ROLE_VALIDATION in line
-        if not is_ansibles_own and not _OLD_PYTHON.search(line):
+        if not _OLD_PYTHON.search(line):
             with open(path, "a", encoding="utf-8") as notes:
                 notes.write(f"{line}\n")
 

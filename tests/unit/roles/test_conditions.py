@@ -4,7 +4,7 @@
 
 """A variable becomes a condition through a comparison, a test or the filter ``bool``, in every role and playbook.
 
-What ``-e NAME=false`` gives is a text, which is no condition since ansible-core 2.19, and was a true one before.
+What ``-e NAME=false`` gives is a text, which Ansible refuses as a condition.
 """
 
 from __future__ import annotations

@@ -23,8 +23,7 @@ def read(tmp_path, disks):
     path = tmp_path / "variables.yml"
     path.write_text(f"{ITEMS}keyops_disks: {disks}")
     loader = DataLoader()
-    trust = {"trusted_as_template": True} if hasattr(Templar, "evaluate_expression") else {}  # ansible-core 2.19
-    return DiskVariable(Templar(loader=loader), loader.load_from_file(str(path), **trust))
+    return DiskVariable(Templar(loader=loader), loader.load_from_file(str(path), trusted_as_template=True))
 
 
 @pytest.mark.parametrize(

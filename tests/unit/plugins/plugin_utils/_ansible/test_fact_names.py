@@ -9,8 +9,8 @@ from __future__ import annotations
 import json
 
 import pytest
-from ansible import template
 from ansible.parsing.dataloader import DataLoader
+from ansible.template import Templar, trust_as_template
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names, host_output
@@ -18,19 +18,17 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import dec
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.unknown_names import UNKNOWN
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.rotation import recorded_names
 
-TEMPLAR = template.Templar(loader=DataLoader())
-#: Before ansible-core 2.19, every text is trusted.
-trust = getattr(template, "trust_as_template", str)
+TEMPLAR = Templar(loader=DataLoader())
 
 
 def declare(name: str, **variables: object) -> dict:
-    item = {"key": "/k/www.key", "purpose": "tls_server", "names": [trust(name)]}
+    item = {"key": "/k/www.key", "purpose": "tls_server", "names": [trust_as_template(name)]}
     return {"keyops_keys": [item], "ansible_facts": {}, **variables}
 
 
 @pytest.mark.parametrize("name", ["{{ ansible_facts.fqdn }}", "{{ ansible_fqdn }}", "{{ own }}"])
 def test_a_name_that_lacks_facts_is_marked_and_then_resolved(name: str) -> None:
-    variables = declare(name, own=trust("{{ ansible_fqdn }}"))
+    variables = declare(name, own=trust_as_template("{{ ansible_fqdn }}"))
     marked = fact_names.mark(TEMPLAR, variables)["keyops_keys"]
     assert marked[0]["names"] == UNKNOWN
     assert short_form.expand(marked[0])["request"]["subject"] == UNKNOWN
@@ -55,7 +53,7 @@ def test_facts_override_no_variable_and_reach_no_other_option() -> None:
     facts = {"hostname": "web", "zone": "other", "domain": "other"}
     assert fact_names.resolve(TEMPLAR, variables, facts)["/k/www.key"]["names"] == ["web.a.test"]
 
-    variables["keyops_keys"][0]["key"] = trust("/k/{{ ansible_hostname }}.key")
+    variables["keyops_keys"][0]["key"] = trust_as_template("/k/{{ ansible_hostname }}.key")
     with pytest.raises(OptionError, match="'ansible_hostname' is undefined"):
         fact_names.resolve(TEMPLAR, variables, facts)
 

@@ -53,7 +53,7 @@ def test_every_file_is_compiled_once(tmp_path: Path) -> None:
     count, *facts = run_script(insert_importer(script))
 
     assert count == 1
-    assert plain_count == (1 if sys.version_info >= (3, 15) else 2), "ADR 0012 says which hosts need _importing.py"
+    assert plain_count == 1, "ADR 0012 says which hosts need _importing.py"
     assert facts == plain_facts == [f"{archive}/inner/second.py", [f"{archive}/inner"], "inner.second"]
 
 

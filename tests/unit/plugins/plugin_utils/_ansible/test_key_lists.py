@@ -4,8 +4,6 @@
 
 """A host's lists of keys, on Ansible's own inventory and variables."""
 
-import inspect
-
 import pytest
 from ansible.inventory.manager import InventoryManager
 from ansible.parsing.dataloader import DataLoader
@@ -54,9 +52,7 @@ class Run:
 
     def read_variables(self, host="web1", **of_play):
         """Return a task's variables. Those of the play are loaded from a file, so that they may have templates."""
-        load = DataLoader().load_from_file
-        trust = {"trusted_as_template": True} if "trusted_as_template" in inspect.signature(load).parameters else {}
-        written = load(str(self._project.write("play.yml", of_play)), **trust)
+        written = DataLoader().load_from_file(str(self._project.write("play.yml", of_play)), trusted_as_template=True)
         return {**ansible_internals.read_host_variables(host, {"hostvars": self._hostvars}), **written}
 
     def select(self, **of_play):

@@ -12,15 +12,14 @@ from types import SimpleNamespace
 
 import pytest
 import yaml
-from ansible import template
 from ansible.parsing.dataloader import DataLoader
+from ansible.template import Templar, trust_as_template
 from plays.local_play import CHECKOUT
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import omitted_options
 
-trust = getattr(template, "trust_as_template", str)  # since ansible-core 2.19
-UNDEFINED = trust("{{ undefined_secret }}")
+UNDEFINED = trust_as_template("{{ undefined_secret }}")
 VAULT = {"path": "/vault.db"}
 HOST = {"keyops_policy": "default", "keyops_vault": VAULT}
 
@@ -32,7 +31,7 @@ def inherit(
     package = importlib.import_module(f"ansible_collections.keyops.lifecycle.plugins.action.{module}")
     action = object.__new__(package.ActionModule)
     action._task = SimpleNamespace(action=f"keyops.lifecycle.{module}", get_path=lambda: f"{file}:7" if file else "")
-    action._templar = template.Templar(DataLoader())
+    action._templar = Templar(DataLoader())
     action._user_options = options
     action._variables = variables
     action.is_called = is_called
@@ -77,7 +76,7 @@ def test_each_module_that_takes_a_hosts_vault_has_a_duty() -> None:
 
 
 def test_an_empty_policy_file_stops_all_but_a_recovery() -> None:
-    variables = {"keyops_policy": trust("{{ rules }}"), "rules": trust("{{ '' | from_yaml }}")}
+    variables = {"keyops_policy": trust_as_template("{{ rules }}"), "rules": trust_as_template("{{ '' | from_yaml }}")}
     with pytest.raises(errors.PolicyError, match="the policy file is empty"):
         inherit("private_key", {}, variables)
     assert inherit("key_recovery", {}, variables) == {}

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""ansible-core 2.22 masks every validated ``no_log`` value in all output. An issuer's public settings are not such."""
+"""Ansible masks every validated ``no_log`` value in all output. An issuer's public settings are not such."""
 
 from __future__ import annotations
 

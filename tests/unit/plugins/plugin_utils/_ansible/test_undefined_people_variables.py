@@ -8,17 +8,16 @@ import uuid
 from unittest.mock import Mock
 
 import pytest
-from ansible import template
 from ansible.parsing.dataloader import DataLoader
+from ansible.template import Templar, trust_as_template
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import InventoryMistake
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import CaInventory
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.routines.run import Run
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.validation import station_lists
 
-TEMPLAR = template.Templar(loader=DataLoader())
-trust = getattr(template, "trust_as_template", str)
-UNDEFINED = trust("{{ only_for_people }}")
+TEMPLAR = Templar(loader=DataLoader())
+UNDEFINED = trust_as_template("{{ only_for_people }}")
 CA = {"host": "ca1", "key": "/ca.key", "certificate": "/ca.pem"}
 
 
@@ -54,7 +53,7 @@ def test_either_declaration_supplies_the_secrets_of_a_common_ca(of_servers, of_p
 
 
 def test_only_an_undefined_value_makes_a_variable_count_as_unset():
-    variables = {"undefined": UNDEFINED, "invalid": trust("{{ 1 + }}"), "plain": "helpdesk.pem"}
+    variables = {"undefined": UNDEFINED, "invalid": trust_as_template("{{ 1 + }}"), "plain": "helpdesk.pem"}
     run = Mock(play=Mock(templar=TEMPLAR, variables=variables))
     assert Run.find_unset(run, [*variables, "absent"]) == ["undefined"]
     run.report.assert_called_once()

@@ -51,8 +51,7 @@ def read_command(command):
 
 def read_variable(argument):
     """Read the argument of ``-e`` as Ansible does, which trusts its templates."""
-    if hasattr(template, "trust_as_template"):  # since ansible-core 2.19
-        argument = template.trust_as_template(argument)
+    argument = template.trust_as_template(argument)
     return DataLoader().load(argument) if argument.startswith("{") else parse_kv(argument)
 
 

@@ -9,9 +9,8 @@ from __future__ import annotations
 from unittest import mock
 
 import pytest
-from ansible import template
 from ansible.parsing.dataloader import DataLoader
-from ansible.template import Templar
+from ansible.template import Templar, trust_as_template
 from issuers import authorities
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import certificate_reading
@@ -21,8 +20,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import sho
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.validation import text_templates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.validation.host_checks import HostChecks
 
-trust = getattr(template, "trust_as_template", str)  # since ansible-core 2.19
-
 INPUTS = {"host": "Web-1", "directory": "/etc/a&b <c>", "padded": " x ", "digits": "12", "truth": "True"}
 HOST_COUNT = 5
 
@@ -30,11 +27,15 @@ HOST_COUNT = 5
 def check_hosts(issuer):
     """Return the findings of hosts that share an item, whose path and name differ for each."""
     item = {
-        "key": trust("/etc/{{ inventory_hostname }}.key"),
+        "key": trust_as_template("/etc/{{ inventory_hostname }}.key"),
         "purpose": "tls_server",
-        "names": [trust("{{ fqdn }}")],
+        "names": [trust_as_template("{{ fqdn }}")],
     }
-    shared = {"keyops_keys": [item], "keyops_issuer": issuer, "fqdn": trust("{{ inventory_hostname }}.example.com")}
+    shared = {
+        "keyops_keys": [item],
+        "keyops_issuer": issuer,
+        "fqdn": trust_as_template("{{ inventory_hostname }}.example.com"),
+    }
     checks = HostChecks(Templar(DataLoader()), {})
     names = [f"web{number}" for number in range(HOST_COUNT)]
     return [checks.check(name, {**shared, "inventory_hostname": name}).findings for name in names]
@@ -58,7 +59,7 @@ def spy(owner, name):
     ],
 )
 def test_composed_text_is_the_same_as_from_ansible(text):
-    expected = VariableScope(Templar(DataLoader()), INPUTS).evaluate({"value": trust(text)}, "")["value"]
+    expected = VariableScope(Templar(DataLoader()), INPUTS).evaluate({"value": trust_as_template(text)}, "")["value"]
 
     assert text_templates.render(text, INPUTS) == expected
 
