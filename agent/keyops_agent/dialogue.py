@@ -162,7 +162,7 @@ def require_yes(question: str) -> None:
         raise Stopped
 
 
-def choose(question: str, choices: Mapping[str, _Choice]) -> _Choice:
+def choose[Choice](question: str, choices: Mapping[str, _Choice]) -> _Choice:
     """Print numbered labels, and return the value of the one that the agent chooses."""
     labels = {str(number): label for number, label in enumerate(choices, start=1)}
     print_lines(question, *(f"  {number}  {label}" for number, label in labels.items()))

@@ -252,7 +252,7 @@ def _clear_read_only(path: str) -> None:
         os.chmod(path, stat.S_IREAD | stat.S_IWRITE)
 
 
-def _retry(operation: Callable[[], _Result], seconds: float = _BUSY_SECONDS) -> _Result:
+def _retry[Result](operation: Callable[[], _Result], seconds: float = _BUSY_SECONDS) -> _Result:
     """Repeat an operation while it is denied. Windows reports a busy file like a missing permission."""
     deadline = time.monotonic() + seconds
     while time.monotonic() < deadline:

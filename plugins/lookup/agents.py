@@ -94,7 +94,7 @@ def _has_agents(directory: Path, agents: list[dict[str, Any]]) -> bool:
     """Return whether a directory is valid, and has exactly these agents."""
     try:
         return _read_agents(directory) == agents
-    except (AnsibleTemplatePluginError, OSError):
+    except AnsibleTemplatePluginError, OSError:
         return False
 
 

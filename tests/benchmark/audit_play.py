@@ -76,7 +76,7 @@ def _read_pss(pid: int) -> Iterator[int]:
     try:
         memory = Path(f"/proc/{pid}/smaps_rollup").read_text()
         children = " ".join(path.read_text() for path in Path(f"/proc/{pid}/task").glob("*/children"))
-    except (FileNotFoundError, ProcessLookupError):  # it has just exited
+    except FileNotFoundError, ProcessLookupError:  # it has just exited
         return
     yield from map(int, re.findall(r"^Pss: +(\d+)", memory, re.MULTILINE))
     for child in children.split():

@@ -62,6 +62,6 @@ def _count_ticks(pid: str) -> int:
     try:
         fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
         children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
-    except (FileNotFoundError, ProcessLookupError):  # it has just exited, and its parent has its time from now on
+    except FileNotFoundError, ProcessLookupError:  # it has just exited, and its parent has its time from now on
         return 0
     return sum(map(int, fields[11:15])) + sum(map(_count_ticks, children))  # utime, stime, cutime and cstime

@@ -13,10 +13,10 @@ import pty
 import shutil
 import subprocess
 import sys
+import tomllib
 from functools import partial
 
 import pytest
-import tomllib
 import yaml
 from click.testing import CliRunner
 from faults import killing

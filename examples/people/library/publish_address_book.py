@@ -49,7 +49,7 @@ def read_issuer(der: bytes) -> x509.Name | None:
     """Return the issuer's name, or None for a malformed certificate, which cannot be one of ours."""
     try:
         return x509.load_der_x509_certificate(der).issuer
-    except (ValueError, x509.InvalidVersion):
+    except ValueError, x509.InvalidVersion:
         return None
 
 

@@ -90,7 +90,7 @@ def _read_first_object(text: str) -> tuple[dict[str, Any] | None, str]:
         if line.strip().startswith("{"):
             try:
                 result, end = json.JSONDecoder().raw_decode(text, text.index("{", offset))
-            except (ValueError, RecursionError):
+            except ValueError, RecursionError:
                 return None, text
             return result, text[end:]
         offset += len(line) + 1

@@ -38,7 +38,7 @@ def is_authentic(scope: VariableScope, signing_key: Any, event: bytes) -> bool:
 
     try:
         event_statement.parse(event, certificates)
-    except (FormatError, SignatureInvalid):
+    except FormatError, SignatureInvalid:
         return False
     return True
 
@@ -46,7 +46,7 @@ def is_authentic(scope: VariableScope, signing_key: Any, event: bytes) -> bool:
 def _is_signed_with(signing_key: Any, event: bytes) -> bool:
     try:
         dsse.verify_with_key(event, event_statement.Event.PAYLOAD_TYPE, signing_key.public_key())
-    except (FormatError, SignatureInvalid):
+    except FormatError, SignatureInvalid:
         return False
     return True
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Generic, Optional, TypeVar
+from typing import Any, TypeVar
 
 from ...module_utils._base.errors import OptionError
 from ...module_utils._base.messages import Message
@@ -25,7 +25,7 @@ ItemT = TypeVar("ItemT")
 #: Returns the recovery groups of all hosts. The argument is whether the caller has no others (inventory_groups.py).
 ReadGroups = Callable[[bool], Sequence[Mapping[str, Any]]]
 #: Returns the key locations that the inventory declares for a host, including absent ones; None if they are unknown.
-ListLocations = Callable[[str], Optional[Collection[Coverage]]]
+ListLocations = Callable[[str], Collection[Coverage] | None]
 
 
 @dataclass(frozen=True)
@@ -80,7 +80,7 @@ class Placement:
 
 
 @dataclass(frozen=True)
-class KeyJob(Generic[ItemT]):
+class KeyJob[ItemT]:
     """The input of one operation. ``items`` are like those of its module's option ``keys``, and may have secrets."""
 
     host: ManagedHost

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Generic, TypeVar
+from typing import Any, TypeVar
 
 from ...module_utils._protocol.common import TaskResult
 from .failures import Failure
@@ -40,7 +40,7 @@ _OF_TASK = (
 
 
 @dataclass(frozen=True)
-class CallResult(Generic[ValuesT]):
+class CallResult[ValuesT]:
     """What a module has done.
 
     Attributes:
@@ -58,7 +58,7 @@ class CallResult(Generic[ValuesT]):
 
 
 @dataclass(frozen=True)
-class Call(Generic[OptionsT, ValuesT]):
+class Call[OptionsT: Mapping[str, object], ValuesT]:
     """A call, typed by the options that the caller gives and by the module's return values.
 
     Attributes:

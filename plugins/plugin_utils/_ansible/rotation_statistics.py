@@ -76,7 +76,7 @@ def _list_in_progress(result: Mapping[str, Any]) -> list[object]:
         if not result["progress"]["requests"]["resumes"]:
             return []
         return [row["key"] for row in result["results"] if row["state"] != "current"]
-    except (KeyError, TypeError):  # the last result has no progress
+    except KeyError, TypeError:  # the last result has no progress
         return []
 
 
@@ -87,7 +87,7 @@ def _list_unnotified(result: Mapping[str, Any]) -> list[object]:
         if not progress["requests"]["resumes"]:
             return []
         return [*progress["requests"].get("served", ()), *progress.get("outdated", ())]
-    except (KeyError, TypeError):  # the last result has no progress
+    except KeyError, TypeError:  # the last result has no progress
         return []
 
 

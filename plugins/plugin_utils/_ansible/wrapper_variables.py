@@ -104,6 +104,6 @@ def _parse(path: Path) -> yaml.Node | None:
         document: yaml.Node = yaml.compose(content, _LOADER) or yaml.MappingNode("", [])
         if isinstance(document, yaml.MappingNode):
             yaml.constructor.SafeConstructor().flatten_mapping(document)  # resolves the merge key <<
-    except (OSError, yaml.YAMLError):  # the parser's message may quote a secret
+    except OSError, yaml.YAMLError:  # the parser's message may quote a secret
         return None
     return document

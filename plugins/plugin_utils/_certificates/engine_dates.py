@@ -69,7 +69,7 @@ def _read_dates(server: Server, mount: str) -> CaDates | None:
     try:
         ca = CertificateAuthority(chain)
         crl = x509.load_pem_x509_crl(crl_pem) if crl_pem else None
-    except (KeyopsError, ValueError):
+    except KeyopsError, ValueError:
         return None
     dates = crl_dates.describe_without_crl(ca)
     if crl is not None:

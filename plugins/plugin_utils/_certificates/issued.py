@@ -24,6 +24,7 @@ from __future__ import annotations
 import contextlib
 import datetime
 import functools
+import itertools
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
@@ -349,7 +350,7 @@ def _verify_signatures(certificate: IssuedCertificate, issued_by: str | None, fi
     by_der = {part.der: parsed for part, parsed in zip(certificate.parts, certificate.chain)}
     for path in ca_replies.list_paths(certificate.parts, certificate.facts.key_id):
         certificates = [by_der[part.der] for part in path]
-        links.extend(zip(certificates, certificates[1:]))
+        links.extend(itertools.pairwise(certificates))
 
     unverified = []
     with _refuse_unreadable():

@@ -38,7 +38,7 @@ def read_certificate(text: str, key_id: str | None = None) -> Certificate | None
             is_self_signed=installed.description["self_signed"],
             chain=certificate_chains.Leaf.of(installed.parts).chain,
         )
-    except (CertificateRefused, FormatError):
+    except CertificateRefused, FormatError:
         return None
     return certificate if key_id in (None, certificate.key_id) else None
 

@@ -38,7 +38,7 @@ def index_revoked_serials(vault: Vault) -> dict[str, set[str]]:
     return serials
 
 
-def call_ca(
+def call_ca[OutcomeT](
     call: Callable[[Notes | None], OutcomeT], vault: Vault | None, check_mode: bool, digest: str | None = None
 ) -> OutcomeT:
     """Call a CA, and again with the notes if the ``relay`` of its outcome asks for them. Return the last outcome.

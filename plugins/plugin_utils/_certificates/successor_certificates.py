@@ -250,5 +250,5 @@ def _parse_csr_content(text: str) -> Content | None:
     """Return the subject and extensions that a PEM CSR requests, or None if it is missing, malformed or unsupported."""
     try:
         return csr_profiles.extract_content(x509.load_pem_x509_csr(text.encode()))
-    except (FormatError, ValueError, UnsupportedAlgorithm, x509.UnsupportedGeneralNameType, x509.DuplicateExtension):
+    except FormatError, ValueError, UnsupportedAlgorithm, x509.UnsupportedGeneralNameType, x509.DuplicateExtension:
         return None

@@ -15,7 +15,7 @@ passphrases in its error messages.
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Annotated, Any, Literal, TypedDict, Union, get_type_hints
+from typing import Annotated, Any, Literal, TypedDict, get_type_hints
 
 #: The tables of the reference page. Internal options, which the roles set, are in none of them.
 Topic = Literal["common", "request", "services", "archive", "replacement", "tokens", "internal"]
@@ -67,7 +67,7 @@ class DeclaredKey(TypedDict, total=False):
         ),
     ]
     purpose: Annotated[
-        Union[list[str], str],
+        list[str] | str,
         Option(
             "[What the key is for](certificates.md#purposes): `tls_server`, `tls_client` (or a list of both), "
             "`smime_encryption`, `smime_signing`, `code_signing` or `ca`.",
@@ -76,7 +76,7 @@ class DeclaredKey(TypedDict, total=False):
         ),
     ]
     names: Annotated[
-        Union[list[str], str],
+        list[str] | str,
         Option(
             "With `purpose`, the [names](certificates.md#purposes) for the certificate: host names, IP addresses, "
             "email addresses, or the name of a person or CA.",
@@ -120,7 +120,7 @@ class DeclaredKey(TypedDict, total=False):
         ),
     ]
     issuer: Annotated[
-        Union[dict[str, Any], str, bool],
+        dict[str, Any] | str | bool,
         Option(
             "The [CA](certificates.md#issuers) that certifies this key, `self_signed`, or `false` for none.",
             ["key_certificate", "key_rotation"],
@@ -145,7 +145,7 @@ class DeclaredKey(TypedDict, total=False):
         ),
     ]
     reload: Annotated[
-        Union[list[str], str],
+        list[str] | str,
         Option("The services to reload after the key or its certificate has changed.", ["key_services"], "common"),
     ]
     owner: Annotated[
@@ -270,7 +270,7 @@ class DeclaredKey(TypedDict, total=False):
         ),
     ]
     archive: Annotated[
-        Union[bool, str],
+        bool | str,
         Option(
             "Whether to archive a nonsigning key: `required` (or `true`), `possible` or `never` (or `false`). "
             "The first two differ only [on tokens](#keys-on-tokens).",
@@ -317,11 +317,11 @@ class DeclaredKey(TypedDict, total=False):
         ),
     ]
     restart: Annotated[
-        Union[list[str], str],
+        list[str] | str,
         Option("The services to restart after the key or its certificate has changed.", ["key_services"], "services"),
     ]
     verify: Annotated[
-        Union[dict[str, Any], bool],
+        dict[str, Any] | bool,
         Option(
             "How the host checks that the services use a new key: by `port` or by `command`. "
             "`false` turns off the search for the old certificate.",

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any
 
 from ...module_utils._base.errors import OptionError
@@ -104,7 +104,7 @@ def read_timestamp(text: str, name: str) -> str:
             "'2026-01-31T00:00:00Z'"
         ) from None
     if timestamp.tzinfo is None:
-        example = times.format_time(timestamp.replace(tzinfo=timezone.utc))
+        example = times.format_time(timestamp.replace(tzinfo=UTC))
         raise OptionError(
             f"{name}: {quote_value(text)} has no time zone; write it in UTC and in quotes, like '{example}'"
         )

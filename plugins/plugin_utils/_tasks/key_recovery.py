@@ -430,7 +430,9 @@ def _list_identities_in_use(
     return in_use
 
 
-def expand_request_id(task: ControllerTask[_OptionsT], given: str) -> tuple[ControllerTask[_OptionsT], str]:
+def expand_request_id[OptionsT: (protocol.Options, data_recovery.Options)](
+    task: ControllerTask[_OptionsT], given: str
+) -> tuple[ControllerTask[_OptionsT], str]:
     """Return a task whose options and host calls have the full ID of its recovery request, and that ID."""
     request_id = short_ids.expand_request_id(task.vault, given)
     if request_id == given:
@@ -440,7 +442,7 @@ def expand_request_id(task: ControllerTask[_OptionsT], given: str) -> tuple[Cont
     return replace(task, params=params, send=partial(task.send, request_id=request_id)), request_id
 
 
-def import_approvals(
+def import_approvals[OptionsT: (protocol.Options, data_recovery.Options)](
     task: ControllerTask[_OptionsT], request_id: str
 ) -> tuple[ControllerTask[_OptionsT], list[Message]]:
     """Store the approvals that have arrived as replies to letters, or in ``agent_files``.
@@ -456,13 +458,15 @@ def import_approvals(
     return replace(task, vault=letters.vault), problems
 
 
-def withdraw_letters(task: ControllerTask[_OptionsT], request_id: str) -> None:
+def withdraw_letters[OptionsT: (protocol.Options, data_recovery.Options)](
+    task: ControllerTask[_OptionsT], request_id: str
+) -> None:
     """Withdraw the letters of a completed recovery request if the task exchanges letters."""
     if task.params["letters"]:
         RequestLetters.open(task.vault, request_id, task.params["letters_dir"], task.check_mode).withdraw()
 
 
-def _import_approval_files(
+def _import_approval_files[OptionsT: (protocol.Options, data_recovery.Options)](
     task: ControllerTask[_OptionsT], request_id: str
 ) -> tuple[ControllerTask[_OptionsT], list[Message]]:
     """Store the approvals of a recovery request that recovery agents sent as files (the option ``agent_files``).
@@ -511,7 +515,7 @@ def remove_post_quantum_layers(task: ControllerTask[object], keys: dict[str, Rel
 
 
 @contextlib.contextmanager
-def explain_missing_approvals(
+def explain_missing_approvals[OptionsT: (protocol.Options, data_recovery.Options)](
     task: ControllerTask[_OptionsT], request_id: str, problems: Sequence[Message]
 ) -> Iterator[None]:
     """If the ``with`` block fails for lack of agents' approvals, add to its error where their replies belong.
@@ -532,7 +536,9 @@ def explain_missing_approvals(
         raise HostFailed({**error.result, "msg": message, "remedies": steps}) from None
 
 
-def _explain_collection(task: ControllerTask[_OptionsT], request_id: str) -> str:
+def _explain_collection[OptionsT: (protocol.Options, data_recovery.Options)](
+    task: ControllerTask[_OptionsT], request_id: str
+) -> str:
     """Return the advice to get more approvals, with how the agents' answers reach this task."""
     if task.params["letters"]:
         letters = RequestLetters.open(task.vault, request_id, task.params["letters_dir"], check_mode=False)

@@ -13,7 +13,7 @@ import json
 import re
 import shlex
 import shutil
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
@@ -89,7 +89,7 @@ class Website:
     def age_certificate(self) -> None:
         """Give the first host the certificate that it would have after 40 of 45 days."""
         current = self.fetch_served()
-        now = datetime.now(timezone.utc)
+        now = datetime.now(UTC)
         builder = x509.CertificateBuilder(
             issuer_name=current.issuer,
             subject_name=current.subject,

@@ -69,7 +69,7 @@ def assert_idle(project, *arguments):
 
 
 def format_now():
-    return datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%dT%H:%M:%SZ")
+    return datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
 def read_certified_key(item):
@@ -79,7 +79,7 @@ def read_certified_key(item):
 def assert_certified(item, root, days_later=0):
     """Assert that the certificate of a key file has the item's names, the file's key, and a chain to the root."""
     certificate = Path(item["certificate"])
-    moment = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(days=days_later, minutes=1)
+    moment = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=days_later, minutes=1)
     verdict = authorities.verify_with_openssl(root, certificate.read_text(), "-attime", str(int(moment.timestamp())))
     assert "stdin: OK" in verdict
     assert sorted(list_names(certificate)) == sorted(item["names"])

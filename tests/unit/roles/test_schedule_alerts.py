@@ -42,7 +42,7 @@ def test_the_manual_names_only_shipped_rules() -> None:
 
 @pytest.mark.parametrize(("hours", "notice_days"), [(144, 1), (160, 1), (24 * 24, 7), (45 * 24, 7), (90 * 24, 7)])
 def test_only_a_missed_renewal_raises_an_alert(hours: int, notice_days: int) -> None:
-    start = datetime.datetime(2030, 1, 1, tzinfo=datetime.timezone.utc)
+    start = datetime.datetime(2030, 1, 1, tzinfo=datetime.UTC)
     end = start + datetime.timedelta(hours=hours)
     latest_renewal = due_dates.compute_due_time(start, end, due_dates.DEFAULT_AHEAD) + _DAY
 

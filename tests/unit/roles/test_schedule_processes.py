@@ -67,7 +67,7 @@ class Process:
         """Return the start time of the running process with this ID. Not every build of Python has pidfd_open."""
         try:
             fields = Path(f"/proc/{self.pid}/stat").read_text().rpartition(")")[2].split()
-        except (FileNotFoundError, ProcessLookupError):
+        except FileNotFoundError, ProcessLookupError:
             return None
         state = fields[0]
         return None if state in "ZX" else fields[19]

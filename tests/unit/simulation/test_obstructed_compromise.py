@@ -188,7 +188,7 @@ def test_later_plays_run_if_only_an_encrypted_file_without_an_item_is_left(simul
 @pytest.mark.system
 def test_an_encrypted_file_that_has_changed_since_its_archiving_keeps_the_incident_open(simulation):
     path, stolen_id = archive_without_item(simulation.world, passphrase=services.PASSPHRASE)
-    later = datetime.datetime(2100, 1, 1, tzinfo=datetime.timezone.utc).timestamp()
+    later = datetime.datetime(2100, 1, 1, tzinfo=datetime.UTC).timestamp()
     os.utime(path, (later, later))
 
     outcome = report_theft(simulation.world, stolen_id)

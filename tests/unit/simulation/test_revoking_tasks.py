@@ -214,7 +214,7 @@ def test_hosts_that_are_retired_together_revoke_a_shared_certificate_once(site):
     twin = site.fleet.declare("web2", "www", "tls_server", site.ca.issuer)
     for member in ("key", "certificate"):
         shutil.copy(item[member], twin[member])
-    tomorrow = datetime.datetime.now(datetime.timezone.utc).date() + datetime.timedelta(days=1)
+    tomorrow = datetime.datetime.now(datetime.UTC).date() + datetime.timedelta(days=1)
     accepted = {"id": "cloned-signing-key", "place": twin["key"], "reason": "one cluster", "expires": str(tomorrow)}
     site.variables["keyops_audit_accepted"] = [accepted]
     site.succeed(Run("provision"))

@@ -75,7 +75,7 @@ def _parse_json_web_key(content: bytes, path: str) -> tuple[Any, Any]:
         if members.get("kty") not in ("RSA", "EC") or "d" not in members:
             raise unreadable
         key = josepy.JWK.from_json(members)
-    except (josepy.Error, AttributeError, KeyError, RecursionError, TypeError, ValueError):
+    except josepy.Error, AttributeError, KeyError, RecursionError, TypeError, ValueError:
         raise unreadable from None  # josepy's messages quote private members
 
     if members.get("use", "sig") != "sig":

@@ -92,7 +92,7 @@ class AcmeResponse:
         """The JSON object in the response, or an empty one if there is none."""
         try:
             value = json.loads(self.content)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return {}
         return value if isinstance(value, Mapping) else {}
 
@@ -138,9 +138,9 @@ class AcmeResponse:
                 return float(int(text))
             retry_time = email.utils.parsedate_to_datetime(text)
             if retry_time.tzinfo is None:
-                retry_time = retry_time.replace(tzinfo=datetime.timezone.utc)
+                retry_time = retry_time.replace(tzinfo=datetime.UTC)
             return max(0.0, retry_time.timestamp() - time.time())
-        except (ValueError, OverflowError):
+        except ValueError, OverflowError:
             return None
 
 
@@ -361,7 +361,7 @@ class AcmeConnection:
                 f"TLS with {escape_controls(url[:200])} failed; if the server has a private CA, name that in "
                 "acme.ca_cert"
             ) from error
-        except (requests.RequestException, ValueError):  # the latter for host names that cannot be encoded
+        except requests.RequestException, ValueError:  # the latter for host names that cannot be encoded
             return AcmeResponse(0)
 
     def _read_content(self, response: Any) -> bytes:

@@ -76,7 +76,7 @@ def read_csr(text: str, challenge_type: str | None) -> Csr:
     try:
         extensions = x509.load_der_x509_csr(facts.der).extensions
         names = list(extensions.get_extension_for_class(x509.SubjectAlternativeName).value)
-    except (ValueError, x509.ExtensionNotFound, x509.UnsupportedGeneralNameType, x509.DuplicateExtension):
+    except ValueError, x509.ExtensionNotFound, x509.UnsupportedGeneralNameType, x509.DuplicateExtension:
         names = []
     if not names:
         raise OptionError("subject_alt_name: ACME requires a CSR with DNS names or IP addresses; add them")

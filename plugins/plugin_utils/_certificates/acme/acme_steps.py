@@ -122,7 +122,7 @@ def _remember_failure(spec: acme_ordering.OrderSpec, back_off: BackOff) -> Itera
         raise
 
 
-def _process_orders(
+def _process_orders[ItemT, RowT: (Row, IssuedRow)](
     account: Account, items: Iterable[_ItemT], process: Callable[[_ItemT], _RowT], empty_row: _RowT
 ) -> TaskResult:
     """Call ``process`` for each ACME order, with its own timeout, and return an Ansible module result.

@@ -34,7 +34,7 @@ def suggest_on_failure(vault: Vault, request_id: str, revisions_by_key: Revision
             raise
         try:
             request = stored_requests.read_verified(vault, request_id)
-        except (ObjectNotFound, RecoveryError, FormatError):  # the host has its own copy, and needs none in the vault
+        except ObjectNotFound, RecoveryError, FormatError:  # the host has its own copy, and needs none in the vault
             raise error from None
         advice = _suggest_owner(request.key_owner, revisions_by_key)
         if not advice:

@@ -85,7 +85,7 @@ def can_continue(vault: Vault, request_id: str) -> bool:
         require_eligible_requester(vault, read(vault, request_id))
     except vault.tolerated_refusal:  # the archiver may not read requests
         return True  # only a credential that may recover keys can tell
-    except (ObjectNotFound, HostRefused, BannedRefused):
+    except ObjectNotFound, HostRefused, BannedRefused:
         return False
     return True
 

@@ -283,7 +283,7 @@ def advise_merge(vault: Vault | None) -> Remedy:
         return remedies.NONE
     try:
         rollback = known_heads.find_rollback(vault)
-    except (StateError, OptionError):  # the status reports unusable evidence, which must not hide a lost key
+    except StateError, OptionError:  # the status reports unusable evidence, which must not hide a lost key
         return remedies.NONE
     if rollback is None:
         return remedies.NONE

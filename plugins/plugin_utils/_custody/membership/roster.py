@@ -264,4 +264,4 @@ def read_not_after(der: bytes) -> datetime.datetime:
         with x509_loading.translate_errors():
             return agent_certificate.get_validity_time(x509_loading.load_certificate(der), "not_valid_after")
     except FormatError:
-        return datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc)
+        return datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC)

@@ -56,7 +56,7 @@ class Isolated(Generic[OutcomeT]):
     is_fatal: bool = False
 
 
-def run_isolated(
+def run_isolated[ItemT: Mapping[str, Any]](
     kind: type[OutcomeT],
     items: Sequence[ItemT],
     work: Callable[[Sequence[ItemT]], OutcomeT],
@@ -107,7 +107,9 @@ def run_isolated(
     return Isolated(_combine(attempts, failures), errors)
 
 
-def run_by_store(kind: type[OutcomeT], items: Sequence[ItemT], work: Callable[[Sequence[ItemT]], OutcomeT]) -> OutcomeT:
+def run_by_store[ItemT: Mapping[str, Any]](
+    kind: type[OutcomeT], items: Sequence[ItemT], work: Callable[[Sequence[ItemT]], OutcomeT]
+) -> OutcomeT:
     """Call ``work`` for the items, and again for those of each store if a token fails. Other errors stop all keys.
 
     Raises:
@@ -127,7 +129,7 @@ def run_by_store(kind: type[OutcomeT], items: Sequence[ItemT], work: Callable[[S
     return outcome
 
 
-def _group_by_store(items: Sequence[ItemT]) -> list[list[ItemT]]:
+def _group_by_store[ItemT: Mapping[str, Any]](items: Sequence[ItemT]) -> list[list[ItemT]]:
     """Return the items of each token and PIN, and those of all stores without a PIN."""
     groups: dict[object, list[ItemT]] = {}
     for item in items:
@@ -138,7 +140,7 @@ def _group_by_store(items: Sequence[ItemT]) -> list[list[ItemT]]:
     return list(groups.values())
 
 
-def _split(failure: Failure, batch: list[ItemT]) -> list[list[ItemT]]:
+def _split[ItemT: Mapping[str, Any]](failure: Failure, batch: list[ItemT]) -> list[list[ItemT]]:
     """Return the parts in which a batch is repeated after this failure."""
     stores = _group_by_store(batch)
     if len(stores) > 1 and failure.is_any_of(error_classes.TokenError):
@@ -154,7 +156,9 @@ def _is_fatal(failure: Failure, fatal: ErrorClasses) -> bool:
     return not failure.error_class or failure.is_any_of(*fatal)
 
 
-def _blame(outcome: Outcome[Any], failure: Failure, batch: Sequence[ItemT]) -> dict[str, ErrorRow]:
+def _blame[ItemT: Mapping[str, Any]](
+    outcome: Outcome[Any], failure: Failure, batch: Sequence[ItemT]
+) -> dict[str, ErrorRow]:
     """Return the keys that an outcome's failure is known to be about; none if the batch must be split to tell."""
     error = failure.build_row()
     if outcome.lost_keys:

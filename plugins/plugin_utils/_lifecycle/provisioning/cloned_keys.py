@@ -151,7 +151,7 @@ def _list_decryption_keys(host: str, outcome: PassOutcome, certificates: Mapping
             continue
         try:
             facts = issued.read(text, key_ids.get(location)).facts
-        except (CertificateRefused, FormatError):  # it certifies no name
+        except CertificateRefused, FormatError:  # it certifies no name
             continue
         is_own = key_ids.get(location, facts.key_id) == facts.key_id
         if is_own and facts.key_usage and usages.NONSIGNING_BITS.issuperset(facts.key_usage):

@@ -157,7 +157,7 @@ class RotationItems:
         try:
             limits, _advice = validation.read(option_specs.CA_LIMITS, declared)
             return tuple(ca_limits.list_unmet(cast(LimitOptions, limits), bytes.fromhex(leaf)))
-        except (OptionError, FormatError, ValueError):  # the renewal reports the cause, and stops only this key
+        except OptionError, FormatError, ValueError:  # the renewal reports the cause, and stops only this key
             return tuple(declared)
 
     def build_csr_item(self, key: str) -> csr.KeyItem | None:

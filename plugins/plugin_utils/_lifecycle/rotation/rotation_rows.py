@@ -177,7 +177,7 @@ def get_key_ids(row: Row) -> tuple[str, str]:
     return cast(str, row["key_id"]), cast(str, row["old_key_id"])
 
 
-def _check_rows(
+def _check_rows[RowT: (InspectionRow, Row)](
     items: Sequence[KeyItem], reply: HostReply[Any, _RowT], check_row: Callable[[Any], None]
 ) -> list[_RowT]:
     """Return the host's per-key results; raise FormatError unless each is valid and they match ``items`` in order."""

@@ -90,7 +90,7 @@ def _read_dates(certificates: str) -> InstalledCertificate | None:
     try:
         installed = issued.read(certificates)
         not_before, not_after = installed.validity
-    except (CertificateRefused, FormatError):
+    except CertificateRefused, FormatError:
         return None
     chain_expiry = ca_replies.find_chain_expiry(installed.parts) if len(installed.parts) > 1 else None
     return InstalledCertificate(not_before, not_after, times.parse(chain_expiry) if chain_expiry else None)

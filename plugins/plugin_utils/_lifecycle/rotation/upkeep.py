@@ -132,7 +132,7 @@ def foresee(state: RotationState) -> None:
     pass_settings = PassSettings(settings, Placement(), adopts_keys=True)
     try:
         first_pass.foresee(Provisioning(state.host, state.connection, lists, pass_settings))
-    except (OptionError, PolicyRefused):  # likewise
+    except OptionError, PolicyRefused:  # likewise
         return
 
 

@@ -93,7 +93,7 @@ def _identify_public_key(pem: str) -> tuple[str, str] | None:
     """Compute the key ID and algorithm of a PEM public key, or return None if it cannot be parsed."""
     try:
         return identity.identify(decode_public_key(pem))
-    except (ValueError, FormatError, IndexError, OverflowError):
+    except ValueError, FormatError, IndexError, OverflowError:
         return None
 
 

@@ -51,7 +51,9 @@ def _link_certificates_across_hosts(hosts: Sequence[HostSurvey]) -> tuple[HostSu
     return tuple(completed)
 
 
-def _attach_remote_certificates(key: _Key, certificates_by_key: Mapping[str, Sequence[ObservedCertificate]]) -> _Key:
+def _attach_remote_certificates[Key: ObservedKey](
+    key: _Key, certificates_by_key: Mapping[str, Sequence[ObservedCertificate]]
+) -> _Key:
     """Return the key with its certificates from other hosts attached, without duplicates."""
     if not key.key_id:
         return key

@@ -64,7 +64,7 @@ def _describe(vault: Vault, request_id: str, requested: Event | None, recovered:
     )
     try:
         request = stored_requests.read_verified(vault, request_id)
-    except (FormatError, ObjectNotFound, RecoveryError):
+    except FormatError, ObjectNotFound, RecoveryError:
         return row  # the recovery is listed anyway, with an unknown owner and reason
     row["key_owner"] = escape_controls(request.key_owner)
     row["reason"] = escape_controls(request.reason)

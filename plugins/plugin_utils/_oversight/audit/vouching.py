@@ -153,7 +153,7 @@ def _mark_host(host: HostSurvey, marked: Mapping[ObservedCertificate, ObservedCe
     return replace(host, keys=keys, certificates=_substitute(host.certificates, marked))
 
 
-def _mark_key(key: _Key, marked: Mapping[ObservedCertificate, ObservedCertificate]) -> _Key:
+def _mark_key[Key: ObservedKey](key: _Key, marked: Mapping[ObservedCertificate, ObservedCertificate]) -> _Key:
     if not any(certificate in marked for certificate in key.certificates + key.remote_certificates):
         return key
     certificates = _substitute(key.certificates, marked)

@@ -145,7 +145,7 @@ def _run_badkeys(badkeys: _Badkeys, pem: str) -> tuple[Kind, str] | None:
     """Check a public key with the library badkeys, and return the kind and detail of a finding, or None."""
     try:
         results = badkeys.check_public_key(pem, badkeys.check_names).get("results", {})
-    except (ValueError, TypeError, ArithmeticError):
+    except ValueError, TypeError, ArithmeticError:
         # The host sent a public key with numbers that no real key has.
         return None
     if not results:

@@ -33,7 +33,7 @@ _ALGORITHM = re.compile(
 )
 _ALGORITHM_NAMES = frozenset(algorithms.BY_NAME)
 UNKNOWN = "unknown"
-_MAX_TIME = datetime.datetime(9000, 1, 1, tzinfo=datetime.timezone.utc)
+_MAX_TIME = datetime.datetime(9000, 1, 1, tzinfo=datetime.UTC)
 _MODE = re.compile("[0-7]{3,5}")
 _ValueT = TypeVar("_ValueT")
 
@@ -82,7 +82,7 @@ class RowReader:
         try:
             return parse(value)
         # These are raised when a value does not have the documented type, or is out of range.
-        except (TypeError, ValueError, KeyError, AttributeError, ArithmeticError, RecursionError):
+        except TypeError, ValueError, KeyError, AttributeError, ArithmeticError, RecursionError:
             self.malformed_count += 1
             return None
 
@@ -153,7 +153,7 @@ def read_message(value: object) -> str | None:
     """Convert an untrusted value to escaped text, or return None if that fails, as it does for a huge integer."""
     try:
         return read_text(value)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
 
 

@@ -604,7 +604,7 @@ def _read_der(text: object) -> bytes:
         return b""
     try:
         return base64.b64decode(text, validate=True)
-    except (ValueError, binascii.Error):
+    except ValueError, binascii.Error:
         return b""
 
 

@@ -276,7 +276,7 @@ def _head_to_json(head: Head) -> LogHead:
     return {"number": head.number, "digest": head.digest}
 
 
-def _read_json_file(
+def _read_json_file[ValueT](
     path: str, convert: Callable[[Any], _ValueT], remedy: str, limit: int = _MAX_SMALL_FILE_BYTES
 ) -> _ValueT | None:
     """Read a JSON file from an earlier audit and pass its value to ``convert``. Return None if it does not exist.

@@ -39,7 +39,7 @@ def identify(kind: str, message: str, host: str, key: str = "") -> Cause:
     return Cause(kind, _VARYING.sub("*", message))
 
 
-def group(causes: Mapping[_Item, Cause]) -> list[list[_Item]]:
+def group[Item](causes: Mapping[_Item, Cause]) -> list[list[_Item]]:
     """Return the items of each cause. The kinds take turns, because the messages of one kind may all differ."""
     by_kind: dict[str, dict[str, list[_Item]]] = {}
     for item, cause in causes.items():
@@ -48,7 +48,7 @@ def group(causes: Mapping[_Item, Cause]) -> list[list[_Item]]:
     return interleave(list(by_pattern.values()) for by_pattern in by_kind.values())
 
 
-def interleave(groups: Iterable[Sequence[_Item]]) -> list[_Item]:
+def interleave[Item](groups: Iterable[Sequence[_Item]]) -> list[_Item]:
     """Return the first item of each group, then the second of each, and so on."""
     items: list[_Item] = []
     for one_of_each in zip_longest(*groups):

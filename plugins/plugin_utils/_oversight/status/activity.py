@@ -151,7 +151,7 @@ def read_activity(
                 decision = decision_statement.verify(content, name)
                 if decision.expires > now and decision.purpose != RETIRE_REVISION:  # see revision_retirement.py
                     decision_rows += _describe_decision(vault, survey, name, decision, completion_times)
-        except (FormatError, RecoveryError, ObjectNotFound):
+        except FormatError, RecoveryError, ObjectNotFound:
             invalid.append(path)
 
     if any(row["id"] in for_people for row in request_rows):
@@ -187,7 +187,7 @@ def _is_request_blocked(vault: Vault, envelope: bytes) -> bool:
     """
     try:
         stored_requests.require_eligible_requester(vault, envelope)
-    except (BannedRefused, HostRefused):
+    except BannedRefused, HostRefused:
         return True
     return False
 

@@ -117,7 +117,7 @@ def _read_requests(vault: Vault, hosts: Collection[str]) -> Iterator[tuple[str, 
         try:
             if RecoveryRequest.read_unverified(content).host in hosts:
                 yield request_id, request_statement.verify(content, request_id)
-        except (FormatError, RecoveryError):
+        except FormatError, RecoveryError:
             continue  # activity.py reports it
 
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, ClassVar, Generic, TypedDict, TypeVar
+from typing import Any, ClassVar, TypedDict, TypeVar
 
 from ..._ansible.failures import Failure, FailureValues
 from ..._ansible.module_calls import Call, CallResult, OptionsT, ValuesT
@@ -41,7 +41,7 @@ class DumpedErrand(TypedDict):
 
 
 @dataclass(frozen=True)
-class Answer(Generic[ReplyT]):
+class Answer[ReplyT]:
     """The result of an errand. ``reply`` is None if it was not carried out, or has nothing to report."""
 
     reply: ReplyT | None = None
@@ -98,7 +98,7 @@ class Supplies:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Errand(Generic[ReplyT]):
+class Errand[ReplyT]:
     """Work for Ansible, whose reply has the type ``ReplyT``.
 
     Attributes:

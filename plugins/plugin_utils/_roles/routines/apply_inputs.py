@@ -93,5 +93,5 @@ def _read_exports(variables: RoleVariables) -> list[dict[str, Any]]:
     exports = variables.read("keyops_exports") or []
     try:
         return exported_keys(exports)
-    except (KeyError, TypeError):
+    except KeyError, TypeError:
         raise OptionError("keyops_exports: each item needs dest, and keys with the option key") from None

@@ -10,7 +10,7 @@ import abc
 import dataclasses
 import time
 from collections.abc import Mapping
-from typing import Any, ClassVar, Generic, TypedDict, TypeVar
+from typing import Any, ClassVar, TypedDict, TypeVar
 
 from ....module_utils._base.errors import KeyopsError
 from ....module_utils._protocol.common import TaskResult
@@ -25,7 +25,7 @@ from .run import WAIT, Journal, Paused, Run, Stopped
 InputsT = TypeVar("InputsT")
 
 
-class Routine(abc.ABC, Generic[InputsT]):
+class Routine[InputsT](abc.ABC):
     """The work of one role on one host, with the role's variables as its inputs."""
 
     #: The value of ``__keyops_routine``.

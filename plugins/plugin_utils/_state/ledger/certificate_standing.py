@@ -77,7 +77,9 @@ class Certificate(Protocol):
 CertificateT = TypeVar("CertificateT", bound=Certificate)
 
 
-def find_revoked(vault: Vault | None, certificates: Collection[CertificateT]) -> dict[CertificateT, RevocationCause]:
+def find_revoked[CertificateT: Certificate](
+    vault: Vault | None, certificates: Collection[CertificateT]
+) -> dict[CertificateT, RevocationCause]:
     """Return the cause for each of the certificates that counts as revoked; none without a vault."""
     if vault is None or not certificates:
         return {}
@@ -86,7 +88,9 @@ def find_revoked(vault: Vault | None, certificates: Collection[CertificateT]) ->
     return dict.fromkeys(own, RevocationCause.OWN) | dict.fromkeys(of_cas, RevocationCause.OF_CA)
 
 
-def find_directly_revoked(vault: Vault, certificates: Collection[CertificateT]) -> set[CertificateT]:
+def find_directly_revoked[CertificateT: Certificate](
+    vault: Vault, certificates: Collection[CertificateT]
+) -> set[CertificateT]:
     """Return those of the certificates that are revoked themselves.
 
     This is for warnings of what clients may still accept: they trust a banned root until it is removed. It also
@@ -96,7 +100,9 @@ def find_directly_revoked(vault: Vault, certificates: Collection[CertificateT]) 
     return {certificate for certificate in certificates if certificate.digest in noted}
 
 
-def find_from_revoked_cas(vault: Vault, certificates: Iterable[CertificateT]) -> set[CertificateT]:
+def find_from_revoked_cas[CertificateT: Certificate](
+    vault: Vault, certificates: Iterable[CertificateT]
+) -> set[CertificateT]:
     """Return those of the certificates that are invalid because of a CA. This suffices only for newly issued ones."""
     ca_ids = {certificate: certificate.ca_id for certificate in certificates}
     cas = read_cas(vault, ca_ids.values(), [certificate.chain for certificate in ca_ids])

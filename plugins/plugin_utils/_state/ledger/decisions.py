@@ -112,7 +112,7 @@ def iterate_unexpired(vault: Vault, purpose: str) -> Iterator[tuple[str, Decisio
                 continue
             for page in read_targets(vault, decision):
                 named.update({target.key_id: frozenset(target.sealed_keys) for target in page})
-        except (FormatError, RecoveryError, ObjectNotFound):
+        except FormatError, RecoveryError, ObjectNotFound:
             continue  # the pages of targets have the same prefix, and the status reports invalid decisions
         yield decision_id, decision, named
 
@@ -337,7 +337,7 @@ def _find_approved_targets(
             decision = read(vault, check_digest(decision_id))
             for page in read_targets(vault, decision):
                 targets.extend(target for target in page if target.key_id in key_ids)
-        except (FormatError, RecoveryError, ObjectNotFound):
+        except FormatError, RecoveryError, ObjectNotFound:
             continue  # a missing or invalid decision approves nothing
 
         current = current_revisions.read_current(vault, key_ids)

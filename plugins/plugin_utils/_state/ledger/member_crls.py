@@ -9,7 +9,7 @@ from __future__ import annotations
 import datetime
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Optional, TypedDict
+from typing import TypedDict
 
 from ....module_utils._base.formats import paths, times
 from ....module_utils._base.formats.serial_numbers import SerialNumber
@@ -30,7 +30,7 @@ class CrlEntry(TypedDict):
 
 
 #: Gets a member, a CA's key identifier and a thisUpdate. Returns the serial numbers in that CRL, or None without it.
-ReadSerials = Callable[[str, str, str], Optional[Collection[int]]]
+ReadSerials = Callable[[str, str, str], Collection[int] | None]
 
 
 @dataclass(frozen=True)

@@ -274,7 +274,7 @@ def _has_valid_proof(key_id: str, content: bytes) -> bool:
         signing_proof.verify(
             canonical.decode_base64(entry["proof"]), canonical.decode_base64(entry["public_key"]), key_id
         )
-    except (FormatError, PossessionNotProven):
+    except FormatError, PossessionNotProven:
         return False
     return True
 

@@ -139,7 +139,7 @@ def _read_indexed(vault: Vault, selection: Selection) -> tuple[EventIndex, list[
         if index.selection == selection.name and not event_log.find_missing_heads(vault, [index.head]):
             objects = paging.read_each(vault, index.event_paths, _PAGE_SIZE)
             return index, list(event_statement.parse_all(content for _path, content in objects))
-    except (OSError, FormatError, ObjectNameError):
+    except OSError, FormatError, ObjectNameError:
         pass  # the log itself has the same information
     return EventIndex(selection.name, Head(0, ZEROS)), []
 

@@ -184,7 +184,7 @@ def _list_logs_at_address(vault: Vault) -> set[str]:
     try:
         directories = [path for path in (get_state_directory() / "heads").iterdir() if path.is_dir()]
         return {directory.name for directory in directories if _list_head_files(directory, scopes)}
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return set()
     except OSError as error:
         raise _build_state_error(error) from error
@@ -275,7 +275,7 @@ def _read_stored_heads(vault: Vault) -> Mapping[Path, Head]:
 
     try:
         return _list_head_files(_locate_heads(log_id), [_ALL_COPIES_SCOPE, _hash_vault_address(vault)])
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return {}
     except OSError as error:
         raise _build_state_error(error) from error

@@ -235,7 +235,7 @@ def withdraw_unneeded(vault: Vault, needed: history_requests.Needed, letters_dir
     for request_id in {step.subject_id for step in steps if step.name == "approve"}:
         try:
             request = stored_requests.read_verified(vault, request_id)
-        except (FormatError, RecoveryError, ObjectNotFound):
+        except FormatError, RecoveryError, ObjectNotFound:
             continue  # it belongs to no history, and the playbook agents withdraws its letters
         if history_requests.is_withdrawn(request, needed):
             withdrawn.add(request_id)

@@ -94,7 +94,7 @@ def report_advice(advice_by_host: Mapping[str, Iterable[Message]]) -> None:
             messages.report(message)
 
 
-def _group(found_by_host: Mapping[str, Iterable[FoundT]]) -> dict[FoundT, list[str]]:
+def _group[FoundT: (str, Message)](found_by_host: Mapping[str, Iterable[FoundT]]) -> dict[FoundT, list[str]]:
     """Return the hosts that have each distinct text or message."""
     hosts_by_found: dict[FoundT, list[str]] = {}
     for host, all_found in found_by_host.items():

@@ -30,7 +30,7 @@ def render(text: str, inputs: Mapping[str, object]) -> str | None:
         return None
     try:
         return template.render(inputs)
-    except (jinja2.UndefinedError, TypeError):  # Ansible words the error
+    except jinja2.UndefinedError, TypeError:  # Ansible words the error
         return None
 
 

@@ -63,7 +63,7 @@ def _read_payload_type(envelope: bytes) -> str | None:
     try:
         payload_type: str = canonical.loads(envelope).get("payloadType", "")
         dsse.read_unverified_payload(envelope, payload_type)
-    except (FormatError, AttributeError):
+    except FormatError, AttributeError:
         return None
     return payload_type
 
@@ -76,7 +76,7 @@ def _is_signed(envelope: bytes, certificates: Iterable[bytes]) -> bool:
     for certificate in certificates:
         try:
             public_keys.verify(envelope, payload_type, certificate)
-        except (FormatError, SignatureInvalid):
+        except FormatError, SignatureInvalid:
             continue
         return True
     return False
@@ -140,7 +140,7 @@ def _carry_decision(both: Comparison, decision_id: str) -> list[str]:
     """Note that a decision is restored, and return the paths of its pages and itself; none if it is invalid."""
     try:
         pages = decisions.read(both.copy, canonical.check_digest(decision_id)).pages
-    except (FormatError, RecoveryError, ObjectNotFound):
+    except FormatError, RecoveryError, ObjectNotFound:
         return []
     decision_paths = [paths.decision(digest) for digest in (*pages, decision_id)]
     both.carried.update(decision_paths)

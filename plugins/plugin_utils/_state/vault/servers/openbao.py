@@ -422,6 +422,6 @@ def _decode_content(secret: Mapping[str, Any]) -> bytes:
     try:
         if isinstance(content, str):
             return base64.b64decode(content, validate=True)
-    except (ValueError, binascii.Error):
+    except ValueError, binascii.Error:
         pass  # It is not Base64, so this collection has not written it.
     return json.dumps(secret, sort_keys=True).encode()

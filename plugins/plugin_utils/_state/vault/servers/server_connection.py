@@ -188,7 +188,7 @@ class Connection:
 
             leader = self._send_to_url(address, "get", "sys/leader", deadline)
             return _is_active_node(leader)
-        except (ValueError, urllib3.exceptions.HTTPError):
+        except ValueError, urllib3.exceptions.HTTPError:
             return False  # The caller falls back to vault.url, or reports the address.
 
     def _send_to_url(self, url: str, method: str, path: str, deadline: float, **request_args: Any) -> ServerResponse:

@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from .....module_utils._base import messages
@@ -22,7 +22,7 @@ def has_passed(deletion_time: object) -> bool:
 
     Until then the value is readable.
     """
-    return bool(deletion_time) and _parse_timestamp(deletion_time) <= datetime.now(timezone.utc)
+    return bool(deletion_time) and _parse_timestamp(deletion_time) <= datetime.now(UTC)
 
 
 def report_expiring_secret_id(secret_id_info: Mapping[str, Any], approle: str) -> None:
@@ -38,7 +38,7 @@ def report_expiring_secret_id(secret_id_info: Mapping[str, Any], approle: str) -
         return
 
     expiry = _parse_timestamp(expiration_time)
-    remaining = expiry - datetime.now(timezone.utc)
+    remaining = expiry - datetime.now(UTC)
     if remaining > timedelta(seconds=ttl_seconds / 4):
         return
 

@@ -163,7 +163,7 @@ def _read_token_file() -> str:
     path = Path.home() / ".vault-token"
     try:
         return path.read_text(encoding="utf-8").strip()
-    except (OSError, UnicodeDecodeError):
+    except OSError, UnicodeDecodeError:
         return ""
 
 

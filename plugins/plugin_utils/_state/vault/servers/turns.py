@@ -99,7 +99,7 @@ def _acquire(descriptor: int, name: str, stall_timeout: float) -> int | None:
         offset = _hash(name) + moves
         try:
             portability.fcntl.lockf(descriptor, portability.fcntl.LOCK_EX | portability.fcntl.LOCK_NB, 1, offset)
-        except (BlockingIOError, PermissionError):
+        except BlockingIOError, PermissionError:
             progress = (moves, get_number(count_name))
         except OSError:
             return None  # the file system has no locks

@@ -78,7 +78,7 @@ def order(ca: CaFiles, issuer: dict) -> issuing.IssuerReply:
 
 
 def shift_clock(monkeypatch: pytest.MonkeyPatch, days: float) -> None:
-    shifted = datetime.datetime.now(datetime.timezone.utc).replace(microsecond=0) + datetime.timedelta(days=days)
+    shifted = datetime.datetime.now(datetime.UTC).replace(microsecond=0) + datetime.timedelta(days=days)
     monkeypatch.setattr(times, "now", lambda: shifted)
 
 

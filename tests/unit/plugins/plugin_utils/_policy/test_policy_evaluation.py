@@ -6,14 +6,14 @@
 
 from __future__ import annotations
 
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats.periods import add_period
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_evaluation, policy_loading
 
-MADE = datetime(2024, 2, 29, 12, tzinfo=timezone.utc)
+MADE = datetime(2024, 2, 29, 12, tzinfo=UTC)
 
 
 def policy(usage: str = "key_transport", **rules: object) -> policy_loading.Policy:
@@ -126,15 +126,15 @@ def test_layers() -> None:
 @pytest.mark.parametrize(
     ("period", "end"),
     [
-        ("1y", datetime(2025, 3, 1, 12, tzinfo=timezone.utc)),
-        ("4y", datetime(2028, 2, 29, 12, tzinfo=timezone.utc)),
-        ("365d", datetime(2025, 2, 28, 12, tzinfo=timezone.utc)),
-        ("12mo", datetime(2025, 3, 1, 12, tzinfo=timezone.utc)),
-        ("10mo", datetime(2024, 12, 29, 12, tzinfo=timezone.utc)),
-        ("2w", datetime(2024, 3, 14, 12, tzinfo=timezone.utc)),
-        ("90min", datetime(2024, 2, 29, 13, 30, tzinfo=timezone.utc)),
-        ("9999d", datetime(2051, 7, 16, 12, tzinfo=timezone.utc)),
-        ("9999y", datetime.max.replace(tzinfo=timezone.utc)),
+        ("1y", datetime(2025, 3, 1, 12, tzinfo=UTC)),
+        ("4y", datetime(2028, 2, 29, 12, tzinfo=UTC)),
+        ("365d", datetime(2025, 2, 28, 12, tzinfo=UTC)),
+        ("12mo", datetime(2025, 3, 1, 12, tzinfo=UTC)),
+        ("10mo", datetime(2024, 12, 29, 12, tzinfo=UTC)),
+        ("2w", datetime(2024, 3, 14, 12, tzinfo=UTC)),
+        ("90min", datetime(2024, 2, 29, 13, 30, tzinfo=UTC)),
+        ("9999d", datetime(2051, 7, 16, 12, tzinfo=UTC)),
+        ("9999y", datetime.max.replace(tzinfo=UTC)),
     ],
 )
 def test_periods(period: str, end: datetime) -> None:

@@ -297,7 +297,7 @@ def test_bad_renewal_information_is_a_warning(
     row = {"key": "/a.key", "leaf": leaf.public_bytes(Encoding.DER).hex(), "not_after": "2900-01-01T00:00:00Z"}
     item = {"acme": {"directory": f"{server.url}/dir", "ca_cert": server.ca_cert}, "issuer_id": "acme"}
     rows = [{**row, "issuer_id": "acme"}]
-    after = renewal_information.add_renewal_times(rows, [item], datetime.datetime.now(datetime.timezone.utc))
+    after = renewal_information.add_renewal_times(rows, [item], datetime.datetime.now(datetime.UTC))
     if answer[0] == 503:  # the order can still name the certificate
         assert after[0].pop("renewal_id") == renewal_information.identify_certificate(leaf)
     assert after == rows and len(reported) == 1 and server.seen[-1][0].startswith("/ari/")

@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 import json
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from types import SimpleNamespace
 
 import pytest
@@ -156,7 +156,7 @@ def test_the_key_and_its_certificate_are_kept(scene, monkeypatch):
     assert not agent.make_post_quantum_key()["changed"]
     (agent.folder / "post-quantum.pem").unlink()
     assert [row["changed"] for row in agent.make_post_quantum_key()["results"]] == [False, True]
-    monkeypatch.setattr(times, "now", lambda: datetime(2099, 1, 1, tzinfo=timezone.utc))
+    monkeypatch.setattr(times, "now", lambda: datetime(2099, 1, 1, tzinfo=UTC))
     with pytest.raises(OptionError):
         agent.make_post_quantum_key()
     monkeypatch.undo()

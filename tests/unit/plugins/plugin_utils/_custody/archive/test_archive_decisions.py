@@ -106,7 +106,7 @@ def test_each_rule(facts: dict, vault: KeysInVault, terms: ArchiveSpec, expected
 
 def certify(key: Ed25519PrivateKey) -> bytes:
     name = x509.Name.from_rfc4514_string("CN=anna")
-    start, end = (datetime.datetime(year, 1, 1, tzinfo=datetime.timezone.utc) for year in (2026, 2027))
+    start, end = (datetime.datetime(year, 1, 1, tzinfo=datetime.UTC) for year in (2026, 2027))
     builder = x509.CertificateBuilder(name, name, key.public_key(), x509.random_serial_number(), start, end)
     return builder.sign(key, None).public_bytes(Encoding.DER)
 

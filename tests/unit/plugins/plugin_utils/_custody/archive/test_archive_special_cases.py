@@ -94,7 +94,7 @@ def outcome(decision):
 def certify_new_key():
     key = Ed25519PrivateKey.generate()
     name = x509.Name.from_rfc4514_string("CN=anna")
-    start, end = (datetime.datetime(year, 1, 1, tzinfo=datetime.timezone.utc) for year in (2026, 2027))
+    start, end = (datetime.datetime(year, 1, 1, tzinfo=datetime.UTC) for year in (2026, 2027))
     return (
         x509.CertificateBuilder(name, name, key.public_key(), 1, start, end).sign(key, None).public_bytes(Encoding.DER)
     )

@@ -93,7 +93,7 @@ class SigningKey:
         self.proofs = {self.id: base64.b64encode(signing_proof.require_proof(key, self.id)).decode()}
 
         name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "root")])
-        now = datetime.datetime.now(datetime.timezone.utc)
+        now = datetime.datetime.now(datetime.UTC)
         builder = x509.CertificateBuilder(name, name, public_key, 1, now, now + datetime.timedelta(days=1))
         builder = builder.add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
         self.certificates = [base64.b64encode(builder.sign(key, hashes.SHA256()).public_bytes(Encoding.DER)).decode()]

@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.rotation.key_plans import NextStep, plan_key
 
-START = datetime.datetime(2030, 1, 1, tzinfo=datetime.timezone.utc)
+START = datetime.datetime(2030, 1, 1, tzinfo=datetime.UTC)
 OPTIONS = KeyOptions("/k/www.key", algorithm="ec-p256", certificate="/k/www.pem", can_certify=True)
 
 

@@ -19,7 +19,7 @@ ITEM = {"key": "/k/mail.key", "format": None, "old_keys": None}
 
 
 def day(number):
-    return datetime.datetime(2030, 1, 1, tzinfo=datetime.timezone.utc) + datetime.timedelta(days=number)
+    return datetime.datetime(2030, 1, 1, tzinfo=datetime.UTC) + datetime.timedelta(days=number)
 
 
 @pytest.mark.parametrize(

@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.rotation import key_plans
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.rotation.actions import SCOPES, KeyPlan
 
-NOW = datetime.datetime(2030, 1, 1, tzinfo=datetime.timezone.utc)
+NOW = datetime.datetime(2030, 1, 1, tzinfo=datetime.UTC)
 DAY = datetime.timedelta(days=1)
 OPTIONS = KeyOptions("/k/mail.key", "ec-p256", "/k/mail.pem", can_certify=True, is_archived=True)
 CURRENT = HostFacts("old", "ec-p256", "key_agreement", NOW - DAY, InstalledCertificate(NOW - DAY, NOW + 89 * DAY))

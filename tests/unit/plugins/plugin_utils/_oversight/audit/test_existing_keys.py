@@ -21,7 +21,7 @@ FORBIDDING = {"all_usages": {"certificate_tls_key_exchange": "never"}}
 @pytest.fixture(autouse=True)
 def clock(monkeypatch):
     """The certificates are issued now."""
-    monkeypatch.setattr(fleet_audit.times, "now", lambda: datetime.datetime.now(datetime.timezone.utc))
+    monkeypatch.setattr(fleet_audit.times, "now", lambda: datetime.datetime.now(datetime.UTC))
 
 
 def list_ids(result):

@@ -242,7 +242,7 @@ def test_whatever_one_host_sends_the_others_are_audited(audit, vault):
                 for name in path[:-1]:
                     inner = inner[name]
                 inner[path[-1]] = random.choice(_JUNK)
-            except (KeyError, IndexError, TypeError):
+            except KeyError, IndexError, TypeError:
                 continue
         outcome = audit({"bad": result, "web9": sound_host()}, policy="nist-sp800-57", check_mode=True)["audit"]
         assert not [row for row in outcome["findings"] if row["host"] == "web9"]

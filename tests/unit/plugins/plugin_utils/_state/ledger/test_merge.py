@@ -206,7 +206,7 @@ def test_the_certificates_of_a_colliding_revision_are_noted(site):
 
 def certify(public_key):
     name = x509.Name.from_rfc4514_string("CN=second")
-    start = datetime.datetime.now(datetime.timezone.utc) - datetime.timedelta(days=1)
+    start = datetime.datetime.now(datetime.UTC) - datetime.timedelta(days=1)
     end = start + datetime.timedelta(days=90)
     builder = x509.CertificateBuilder(name, name, serialization.load_der_public_key(public_key), 1, start, end)
     return builder.sign(ec.generate_private_key(ec.SECP256R1()), hashes.SHA256()).public_bytes(

@@ -18,7 +18,7 @@ import subprocess
 import threading
 import traceback
 import urllib.request
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta, timezone
 
 import pytest
 import urllib3
@@ -210,7 +210,7 @@ def test_a_deletion_in_the_future_is_none(year, exists):
 @pytest.mark.parametrize(("days", "remarked"), [(20, True), (40, False), (None, False)])
 def test_a_secret_id_that_ends_soon_is_remarked(days, remarked, reported):
     """Of 90 days; or its end may not be asked."""
-    ends = datetime.now(timezone.utc) + timedelta(days=days or 0)
+    ends = datetime.now(UTC) + timedelta(days=days or 0)
     life = {"secret_id_ttl": 90 * 86400, "expiration_time": ends.strftime("%Y-%m-%dT%H:%M:%S.123456789Z")}
     login = 200, {"auth": {"client_token": "t", "lease_duration": 3600}}
     own = 200, {"data": {"meta": {"role_name": "keyops-agent-x"}}}
@@ -225,7 +225,7 @@ def test_a_secret_id_that_ends_soon_is_remarked(days, remarked, reported):
 
 @pytest.mark.parametrize("offset_hours", [-8, 5.5])
 def test_the_expiry_of_a_secret_id_is_read_with_its_time_zone(offset_hours, reported):
-    expiry = datetime.now(timezone.utc) + timedelta(minutes=30)
+    expiry = datetime.now(UTC) + timedelta(minutes=30)
     local_expiry = expiry.astimezone(timezone(timedelta(hours=offset_hours)))
     secret_id = {"secret_id_ttl": 4 * 3600, "expiration_time": local_expiry.isoformat()}
     server_expiry.report_expiring_secret_id(secret_id, "auth/approle/role/archiver")

@@ -183,7 +183,7 @@ def test_the_help_desk_needs_an_encryption_certificate(scene: story.Scene, name:
 
 
 def test_an_expired_help_desk_is_refused(scene: story.Scene, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(times, "now", lambda: datetime.datetime(2200, 1, 1, tzinfo=datetime.timezone.utc))
+    monkeypatch.setattr(times, "now", lambda: datetime.datetime(2200, 1, 1, tzinfo=datetime.UTC))
     with pytest.raises(OptionError, match="expired"):
         help_desk.read_recipient(str(scene.agents[0].folder / "encryption.pem"), False)
 

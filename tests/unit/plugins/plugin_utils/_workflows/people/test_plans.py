@@ -60,7 +60,7 @@ class Company:
     def __init__(self, *rows):
         self.rows = list(rows)
         self.mistakes = []
-        self.now = datetime.datetime(2030, 1, 1, tzinfo=datetime.timezone.utc)
+        self.now = datetime.datetime(2030, 1, 1, tzinfo=datetime.UTC)
         self.skew = datetime.timedelta()
         self.entries = dict.fromkeys(USAGES, "fingerprint")
         self.people = People({})

@@ -132,7 +132,7 @@ def test_a_directory_service_gives_lists_dates_and_numbers() -> None:
         "employeeNumber": [7],
         "displayName": ["Anna Mu\u0308ller"],
         "mail": ["SMTP:A@example.com", "a@example.com; b@bücher.example"],
-        "left": datetime.datetime(2024, 2, 1, 12, tzinfo=datetime.timezone.utc),
+        "left": datetime.datetime(2024, 2, 1, 12, tzinfo=datetime.UTC),
         "former_owners": ["Müller, Anna"],
         "profile": "Legacy",
         "jpegPhoto": b"\xff",
