@@ -17,7 +17,6 @@ import shlex
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import TypeVar
 
 import click
 
@@ -49,8 +48,6 @@ _REFUSALS = ("n", "no", "quit", "exit", "cancel", "stop")
 _MIN_UNPREDICTABLE_LENGTH = 11
 _COMMON_WORDS = re.compile(r"p[a@]ssw[o0]r[dt]|passphrase|keyops|welcome|letmein|iloveyou|(?:19|20)\d\d")
 _KEYBOARD_RUNS = "01234567890 9876543210 abcdefghijklmnopqrstuvwxyz qwertyuiop qwertzuiop azerty asdfghjkl zxcvbnm"
-
-_Choice = TypeVar("_Choice")
 
 
 class Stopped(Exception):
@@ -162,7 +159,7 @@ def require_yes(question: str) -> None:
         raise Stopped
 
 
-def choose[Choice](question: str, choices: Mapping[str, _Choice]) -> _Choice:
+def choose[ChoiceT](question: str, choices: Mapping[str, ChoiceT]) -> ChoiceT:
     """Print numbered labels, and return the value of the one that the agent chooses."""
     labels = {str(number): label for number, label in enumerate(choices, start=1)}
     print_lines(question, *(f"  {number}  {label}" for number, label in labels.items()))

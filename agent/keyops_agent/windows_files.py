@@ -24,7 +24,6 @@ import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FileError, FileMissing, KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import bounded_reads, safe_directories
@@ -38,7 +37,6 @@ from keyops_agent import windows_api
 
 assert sys.platform == "win32"  # noqa: S101 - for the type checker
 
-_Result = TypeVar("_Result")
 
 _BUSY_SECONDS = 5.0
 _RETRY_SECONDS = 0.05
@@ -252,7 +250,7 @@ def _clear_read_only(path: str) -> None:
         os.chmod(path, stat.S_IREAD | stat.S_IWRITE)
 
 
-def _retry[Result](operation: Callable[[], _Result], seconds: float = _BUSY_SECONDS) -> _Result:
+def _retry[ResultT](operation: Callable[[], ResultT], seconds: float = _BUSY_SECONDS) -> ResultT:
     """Repeat an operation while it is denied. Windows reports a busy file like a missing permission."""
     deadline = time.monotonic() + seconds
     while time.monotonic() < deadline:

@@ -8,12 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from ...module_utils._base.errors import NotOnOwnMachine, OptionError
-from ...module_utils._base.host_task import OptionsT_co
 from ...module_utils._base.messages import Message
-from ...module_utils._protocol.step import ReplyT, RequestT, RowT, Step
+from ...module_utils._protocol.step import Step
 from .._state.log.task_log import TaskLog
 from .._state.vault.contract import Vault
 from .._state.vault.required import require_vault
@@ -26,20 +25,13 @@ if TYPE_CHECKING:  # it imports Ansible, which the agents' CLI lacks
     from .._items.declarations import Declaration
     from .chain_files import ChainFiles
 
-if TYPE_CHECKING:  # before Python 3.13, only mypy knows defaults; an alias of the class must give both types
-    import typing_extensions
-
-    VaultT_co = typing_extensions.TypeVar("VaultT_co", covariant=True, default=Vault)
-else:
-    VaultT_co = TypeVar("VaultT_co", covariant=True)
-
 
 def _show_nothing(_line: str) -> None:
     """Discard a line of output; this is the default for a task without a display."""
 
 
 @dataclass(frozen=True)
-class ControllerTask(Generic[OptionsT_co, VaultT_co]):
+class ControllerTask[OptionsT, VaultT = Vault]:
     """One task of a play, typed by the module's options and by its vault.
 
     The second type is ``Vault`` by default, for an action with ``vault_required``. It is ``Vault | None`` if the option
@@ -81,14 +73,14 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
         lockstep: Whether all hosts of the play finish a task before any host starts the next.
     """
 
-    params: OptionsT_co = field(repr=False)
-    vault: VaultT_co
+    params: OptionsT = field(repr=False)
+    vault: VaultT
     check_mode: bool
     host: str
     actor: str
     send: SendStep = field(repr=False)
     log_signing_key: Any = field(default=None, repr=False)
-    vaults: Mapping[str, VaultT_co] = field(default_factory=dict, repr=False)
+    vaults: Mapping[str, VaultT] = field(default_factory=dict, repr=False)
     policy: Any = field(default=None, repr=False)
     inventory: tuple[str, ...] = ()
     hosts: Sequence[str] = ()
@@ -115,7 +107,7 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
     playbook_dir: str = ""
     lockstep: bool = False
 
-    def call(
+    def call[RequestT, ReplyT, RowT](
         self,
         step: Step[RequestT, ReplyT, RowT],
         relay: RequestT,

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from ...module_utils._protocol.step import ReplyT, RequestT, RowT, Step
+from ...module_utils._protocol.step import Step
 from .host_reply import HostReply, SendStep
 
 
@@ -23,7 +23,7 @@ class HostConnection:
         """Use the task's transport."""
         self._send = send
 
-    def call(
+    def call[RequestT, ReplyT, RowT](
         self,
         step: Step[RequestT, ReplyT, RowT],
         relay: RequestT,
@@ -37,6 +37,6 @@ class HostConnection:
         """
         return self._send(step.name, relay, predicting, **option_overrides)
 
-    def queue(self, step: Step[RequestT, Any, Any], relay: RequestT, **option_overrides: object) -> None:
+    def queue[RequestT](self, step: Step[RequestT, Any, Any], relay: RequestT, **option_overrides: object) -> None:
         """Have the host run a step whose reply is not needed: now, or at the start of the next call."""
         self.call(step, relay, False, **option_overrides)

@@ -9,13 +9,13 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, Generic, Protocol
+from typing import Any, Protocol
 
 from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import FormatError, KeyopsError
 from ...module_utils._base.messages import Message
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._protocol.step import ReplyT, RequestT, RowT, Step
+from ...module_utils._protocol.step import Step
 
 
 class HostFailed(KeyopsError):
@@ -32,7 +32,7 @@ class KeysFailed(HostFailed):
 
 
 @dataclass(frozen=True)
-class HostReply(Generic[ReplyT, RowT]):
+class HostReply[ReplyT, RowT]:
     """The reply to one call of the module on the host, verified against its digest.
 
     Attributes:
@@ -71,7 +71,7 @@ class SendStep(Protocol):
 class CallStep(Protocol):
     """The type of ``ControllerTask.call``, for code that needs the host but not the task."""
 
-    def __call__(
+    def __call__[RequestT, ReplyT, RowT](
         self,
         step: Step[RequestT, ReplyT, RowT],
         relay: RequestT,
@@ -87,7 +87,7 @@ class CallStep(Protocol):
         """
 
 
-def hold_messages(call: Callable[[], HostReply[ReplyT, RowT]]) -> HostReply[ReplyT, RowT]:
+def hold_messages[ReplyT, RowT](call: Callable[[], HostReply[ReplyT, RowT]]) -> HostReply[ReplyT, RowT]:
     """Make a call whose reply a later step may supersede, and return that with its messages unreported."""
     with messages.hold() as held:
         reply = call()

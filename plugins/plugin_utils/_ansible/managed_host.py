@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
 from ...module_utils._base.errors import OptionError
 from ...module_utils._base.messages import Message
-from ...module_utils._protocol.step import ReplyT, RequestT, RowT, Step
+from ...module_utils._protocol.step import Step
 from .._state.ledger.undeclared_keys import Coverage
 from .._state.log.task_log import TaskLog
 from .._state.vault.contract import Vault
@@ -21,7 +21,6 @@ from .host_connection import HostConnection
 from .host_reply import HostReply
 from .hsm_keys import ReadSharedKeys
 
-ItemT = TypeVar("ItemT")
 #: Returns the recovery groups of all hosts. The argument is whether the caller has no others (inventory_groups.py).
 ReadGroups = Callable[[bool], Sequence[Mapping[str, Any]]]
 #: Returns the key locations that the inventory declares for a host, including absent ones; None if they are unknown.
@@ -86,7 +85,7 @@ class KeyJob[ItemT]:
     host: ManagedHost
     items: Sequence[ItemT] = field(repr=False)
 
-    def call(
+    def call[RequestT, ReplyT, RowT](
         self,
         step: Step[RequestT, ReplyT, RowT],
         relay: RequestT,

@@ -12,13 +12,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
 from ...module_utils._protocol.common import TaskResult
 from .failures import Failure
-
-OptionsT = TypeVar("OptionsT", bound=Mapping[str, object])
-ValuesT = TypeVar("ValuesT")
 
 #: The member in which a called action reports ``CallResult.is_complete`` after a failure.
 IS_COMPLETE = "_is_complete"

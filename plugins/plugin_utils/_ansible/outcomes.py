@@ -11,15 +11,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Generic, TypeVar
+from typing import Any, Self
 
 from ...module_utils._base import errors
 from ...module_utils._protocol.common import Diff, TaskResult
-from ...module_utils._protocol.step import RowT
 from .failures import Failure
 from .host_reply import HostFailed, HostReply
 
-OutcomeT = TypeVar("OutcomeT", bound="Outcome[Any]")
 ErrorClasses = tuple[type[errors.KeyopsError], ...]
 
 #: The return values that are attributes of an Outcome or of its Failure.
@@ -27,7 +25,7 @@ _TYPED_VALUES = ("changed", "results", "diff", "failed", "msg", "error_class", "
 
 
 @dataclass(frozen=True)
-class Outcome(Generic[RowT]):
+class Outcome[RowT]:
     """What an operation has done, or would do in check mode.
 
     Attributes:
@@ -46,13 +44,13 @@ class Outcome(Generic[RowT]):
     further_values: Mapping[str, object] = field(default_factory=dict, repr=False)
 
     @classmethod
-    def of_reply(cls: type[OutcomeT], reply: HostReply[Any, Any]) -> OutcomeT:
+    def of_reply(cls, reply: HostReply[Any, Any]) -> Self:
         """Return the outcome that a step on the host has reported."""
         diff = reply.raw.get("diff", ())
         return cls(reply.changed, reply.results, diff, further_values=_select_further(reply.raw))
 
     @classmethod
-    def attempt(cls: type[OutcomeT], work: Callable[[], OutcomeT | None]) -> OutcomeT:
+    def attempt(cls, work: Callable[[], Self | None]) -> Self:
         """Return the function's outcome, an empty one if it returns None, or a failed one for its error."""
         try:
             return work() or cls()
@@ -67,7 +65,7 @@ class Outcome(Generic[RowT]):
         except errors.KeyopsError as error:
             return cls(failure=Failure.of_error(error))
 
-    def merge(self: OutcomeT, later: OutcomeT) -> OutcomeT:
+    def merge[OutcomeT: Outcome[Any]](self: OutcomeT, later: OutcomeT) -> OutcomeT:
         """Return one outcome for two attempts, without a failure. Each row must have the member ``key``."""
         rows = {row["key"]: row for row in self.rows}
         for row in later.rows:

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager
-from typing import Any, TypeVar
+from typing import Any
 
 from ansible import constants as C
 
@@ -28,8 +28,6 @@ from . import key_lists, unchecked_items, unreadable_lists
 from .ansible_internals import iterate_host_variables
 from .hsm_keys import SharedKey, read_item
 from .variable_scope import VariableScope
-
-_T = TypeVar("_T")
 
 #: In seconds. A task may have to wait for those of all other forks.
 _TIMEOUT = 3600.0
@@ -81,9 +79,9 @@ class DeclaredSharing:
     def _read_items(self, host: str) -> list[dict[str, object]] | None:
         return self._read_keys(host, _read_members)
 
-    def _read_keys(
-        self, host: str, read: Callable[[VariableScope], list[_T]], needs_all: bool = False
-    ) -> list[_T] | None:
+    def _read_keys[T](
+        self, host: str, read: Callable[[VariableScope], list[T]], needs_all: bool = False
+    ) -> list[T] | None:
         """Return what ``read`` finds in a host's keys; None if they are unknown.
 
         Args:

@@ -7,15 +7,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TypeVar, cast
-
-_Shape = TypeVar("_Shape", bound=Mapping[str, object])
+from typing import cast
 
 
-def read[Shape: Mapping[str, object]](value: object, _shape: type[_Shape]) -> _Shape:
+def read[ShapeT: Mapping[str, object]](value: object, _shape: type[ShapeT]) -> ShapeT:
     """Return the value if it is a JSON object, and otherwise an empty one.
 
     The shape must be a TypedDict whose members are all optional and of the type ``object``. Every JSON object has such
     a shape, and mypy then requires the caller to check each value before using it.
     """
-    return cast(Shape, value if isinstance(value, Mapping) else {})
+    return cast(ShapeT, value if isinstance(value, Mapping) else {})

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from ...module_utils._pki.keys import pem
 from ...module_utils._protocol.revocation_notes import BANS_NEEDED, NOTES_NEEDED, Notes
@@ -21,8 +21,6 @@ from .._state.ledger.entries import observed_cas
 from .._state.vault.contract import Vault
 from .._state.vault.open import EmptyVault
 from . import late_revocations, lost_records
-
-OutcomeT = TypeVar("OutcomeT")
 
 
 def compute_digest(vault: Vault | None) -> str:

@@ -17,7 +17,6 @@ import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import TypeVar
 
 from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import KeyopsError, OptionError, QuorumNotReached
@@ -62,7 +61,6 @@ from .._workflows.letters import request_letters
 from .._workflows.letters.request_letters import RequestLetters
 
 #: The options of either module that recovers keys.
-_OptionsT = TypeVar("_OptionsT", protocol.Options, data_recovery.Options)
 #: The members of a ``UsedKeyRow``, which name the quorum that released a key.
 _QUORUM_MEMBERS = ("key_id", "record", "group", "agents", "agent_ids")
 _Reply = HostReply[protocol.RecoverReply, protocol.Row]
@@ -431,8 +429,8 @@ def _list_identities_in_use(
 
 
 def expand_request_id[OptionsT: (protocol.Options, data_recovery.Options)](
-    task: ControllerTask[_OptionsT], given: str
-) -> tuple[ControllerTask[_OptionsT], str]:
+    task: ControllerTask[OptionsT], given: str
+) -> tuple[ControllerTask[OptionsT], str]:
     """Return a task whose options and host calls have the full ID of its recovery request, and that ID."""
     request_id = short_ids.expand_request_id(task.vault, given)
     if request_id == given:
@@ -443,8 +441,8 @@ def expand_request_id[OptionsT: (protocol.Options, data_recovery.Options)](
 
 
 def import_approvals[OptionsT: (protocol.Options, data_recovery.Options)](
-    task: ControllerTask[_OptionsT], request_id: str
-) -> tuple[ControllerTask[_OptionsT], list[Message]]:
+    task: ControllerTask[OptionsT], request_id: str
+) -> tuple[ControllerTask[OptionsT], list[Message]]:
     """Store the approvals that have arrived as replies to letters, or in ``agent_files``.
 
     Returns:
@@ -459,7 +457,7 @@ def import_approvals[OptionsT: (protocol.Options, data_recovery.Options)](
 
 
 def withdraw_letters[OptionsT: (protocol.Options, data_recovery.Options)](
-    task: ControllerTask[_OptionsT], request_id: str
+    task: ControllerTask[OptionsT], request_id: str
 ) -> None:
     """Withdraw the letters of a completed recovery request if the task exchanges letters."""
     if task.params["letters"]:
@@ -467,8 +465,8 @@ def withdraw_letters[OptionsT: (protocol.Options, data_recovery.Options)](
 
 
 def _import_approval_files[OptionsT: (protocol.Options, data_recovery.Options)](
-    task: ControllerTask[_OptionsT], request_id: str
-) -> tuple[ControllerTask[_OptionsT], list[Message]]:
+    task: ControllerTask[OptionsT], request_id: str
+) -> tuple[ControllerTask[OptionsT], list[Message]]:
     """Store the approvals of a recovery request that recovery agents sent as files (the option ``agent_files``).
 
     Returns:
@@ -516,7 +514,7 @@ def remove_post_quantum_layers(task: ControllerTask[object], keys: dict[str, Rel
 
 @contextlib.contextmanager
 def explain_missing_approvals[OptionsT: (protocol.Options, data_recovery.Options)](
-    task: ControllerTask[_OptionsT], request_id: str, problems: Sequence[Message]
+    task: ControllerTask[OptionsT], request_id: str, problems: Sequence[Message]
 ) -> Iterator[None]:
     """If the ``with`` block fails for lack of agents' approvals, add to its error where their replies belong.
 
@@ -537,7 +535,7 @@ def explain_missing_approvals[OptionsT: (protocol.Options, data_recovery.Options
 
 
 def _explain_collection[OptionsT: (protocol.Options, data_recovery.Options)](
-    task: ControllerTask[_OptionsT], request_id: str
+    task: ControllerTask[OptionsT], request_id: str
 ) -> str:
     """Return the advice to get more approvals, with how the agents' answers reach this task."""
     if task.params["letters"]:

@@ -21,7 +21,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import MissingLibrary, ObjectNotFound
@@ -62,8 +62,6 @@ from .._workflows.letters.outbox import Outbox, choose_directory, create_directo
 from .._workflows.letters.replies import Reply
 from .._workflows.letters.retirement import ShareRetirement
 from . import handover_completion, key_destruction, share_protection
-
-_OptionsT = TypeVar("_OptionsT")
 
 _BACKUPS_NOTE = "Earlier backups, deposits and letters still contain them."
 _FORGED_RECORD_PROBLEM = (
@@ -181,7 +179,7 @@ class _Round:
         with self._task.vault.scanning(stores_contents=not self._task.check_mode):
             return self._read_agenda_without_scan()
 
-    def _build_task(self, options: _OptionsT) -> ControllerTask[_OptionsT]:
+    def _build_task[OptionsT](self, options: OptionsT) -> ControllerTask[OptionsT]:
         """Return a copy of this task with the options of another module."""
         task: ControllerTask[Any] = self._task
         return replace(task, params=options)

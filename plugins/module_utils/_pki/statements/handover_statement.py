@@ -89,7 +89,7 @@ class Handover(Statement):
     PAYLOAD_TYPE = "application/vnd.keyops.handover.v1+json"
 
     agent_id: Digest
-    successor: Annotated[Union[Successor, NewGroup], _SUCCESSOR_CODEC]
+    successor: Annotated[Union[Successor, NewGroup], _SUCCESSOR_CODEC]  # noqa: UP007  # the codec evaluates it
     recipient_id: DigestOrEmpty
     created: Time
     shares: tuple[HandedShare, ...]

@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Iterable, Iterator
-from typing import TypeVar
 
 from ....module_utils._base import remedies
 from ....module_utils._base.errors import IssuerRefused, KeyopsError, OptionError
@@ -26,9 +25,6 @@ from .acme_account import Account, open_account
 from .acme_connection import RetryLater
 from .back_off import BackOff
 from .order_delays import OrderDelays
-
-_ItemT = TypeVar("_ItemT")
-_RowT = TypeVar("_RowT", Row, IssuedRow)
 
 
 def create_orders(settings: AcmeSettings, orders: Iterable[OrderItem], check_mode: bool = False) -> TaskResult:
@@ -123,14 +119,14 @@ def _remember_failure(spec: acme_ordering.OrderSpec, back_off: BackOff) -> Itera
 
 
 def _process_orders[ItemT, RowT: (Row, IssuedRow)](
-    account: Account, items: Iterable[_ItemT], process: Callable[[_ItemT], _RowT], empty_row: _RowT
+    account: Account, items: Iterable[ItemT], process: Callable[[ItemT], RowT], empty_row: RowT
 ) -> TaskResult:
     """Call ``process`` for each ACME order, with its own timeout, and return an Ansible module result.
 
     Its list ``results`` has what ``process`` returned for each order. For a failed order, it has a copy of
     ``empty_row`` with an ``error``.
     """
-    rows: list[_RowT] = []
+    rows: list[RowT] = []
     errors: list[KeyopsError] = []
     for item in items:
         account.server.restart_timeout()

@@ -17,7 +17,7 @@ import json
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import TypedDict, final
+from typing import Any, TypedDict, final
 
 from ....module_utils._base import remedies
 from ....module_utils._base.errors import FormatError, KeyLost, KeyopsError, OptionError, StateError
@@ -31,7 +31,7 @@ from ....module_utils._base.remedies import Remedy, offer
 from ..._ansible.failures import Failure
 from ..._ansible.host_reply import AnyHostReply, explain_malformed_reply
 from ..._ansible.managed_host import ManagedHost, Placement
-from ..._ansible.outcomes import OutcomeT
+from ..._ansible.outcomes import Outcome
 from ..._state.ledger import differences, holdings, location_notes, records, standing
 from ..._state.ledger.commands import format_command, format_variable, format_variables
 from ..._state.ledger.records import ValidRevisions
@@ -244,7 +244,7 @@ def record_locations(vault: Vault, host: str, keys: Mapping[str, str], previous:
     location_notes.record_changes(vault, host, changes, previous.on_host)
 
 
-def fail_if_any(
+def fail_if_any[OutcomeT: Outcome[Any]](
     host: ManagedHost,
     action: str,
     lost: Mapping[str, str],

@@ -29,7 +29,7 @@ from ....module_utils._protocol.applied_keys import BATCH, HeldKey, Preparation,
 from ....module_utils._protocol.batch import BatchStep, StepReply
 from ....module_utils._protocol.disk_keys import DiskItem
 from ....module_utils._protocol.passphrases import Change
-from ....module_utils._protocol.step import AnyStep, ReplyT, RequestT, RowT, Step
+from ....module_utils._protocol.step import AnyStep, Step
 from ..._ansible import task_messages
 from ..._ansible.host_connection import HostConnection
 from ..._ansible.host_reply import HostFailed, HostReply, SendStep, explain_malformed_reply
@@ -112,7 +112,7 @@ class BatchConnection(HostConnection):
         self.preparation = Preparation(publish=dict(final_paths))
         self._run([])
 
-    def call(
+    def call[RequestT, ReplyT, RowT](
         self,
         step: Step[RequestT, ReplyT, RowT],
         relay: RequestT,
@@ -132,11 +132,13 @@ class BatchConnection(HostConnection):
         answers = self._run([StepCall(step, relay, option_overrides, predicting)])
         return batch_steps.convert(answers[-1])
 
-    def queue(self, step: Step[RequestT, Any, Any], relay: RequestT, **option_overrides: object) -> None:
+    def queue[RequestT](self, step: Step[RequestT, Any, Any], relay: RequestT, **option_overrides: object) -> None:
         """Have the next call begin with this step. The caller must ensure that there is one: see ``send_queued``."""
         self._queued.append(StepCall(step, relay, option_overrides))
 
-    def queue_tentative(self, step: Step[RequestT, Any, Any], relay: RequestT, **option_overrides: object) -> StepCall:
+    def queue_tentative[RequestT](
+        self, step: Step[RequestT, Any, Any], relay: RequestT, **option_overrides: object
+    ) -> StepCall:
         """Queue a write for which the caller has an alternative.
 
         If any queued write fails, the next call raises WriteAbandoned, and the others that are not done stay queued.
@@ -150,7 +152,7 @@ class BatchConnection(HostConnection):
         if self._queued:
             self._run([])
 
-    def attach(
+    def attach[RequestT, ReplyT, RowT](
         self,
         step: Step[RequestT, ReplyT, RowT],
         relay: RequestT,

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, Generic
+from typing import Any
 
 from ....module_utils._protocol.batch import BatchStep, StepReply
-from ....module_utils._protocol.step import AnyStep, ReplyT, RowT
+from ....module_utils._protocol.step import AnyStep
 from ..._ansible import task_messages
 from ..._ansible.host_reply import AnyHostReply, HostFailed, HostReply
 
@@ -49,7 +49,7 @@ class StepCall:
 
 
 @dataclass
-class Inspection(Generic[ReplyT, RowT]):
+class Inspection[ReplyT, RowT]:
     """A step that changes nothing, and runs at the end of other steps' calls. ``BatchConnection.attach`` creates it.
 
     Attributes:

@@ -16,17 +16,16 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial, reduce
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from ....module_utils._base import errors as error_classes
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._protocol.common import ErrorRow
 from ..._ansible.failures import Failure
 from ..._ansible.host_reply import HostFailed
-from ..._ansible.outcomes import ErrorClasses, Outcome, OutcomeT
+from ..._ansible.outcomes import ErrorClasses, Outcome
 
 #: An item of any module's option ``keys``.
-ItemT = TypeVar("ItemT", bound=Mapping[str, Any])
 
 #: The errors that no key can escape.
 HOST_WIDE: ErrorClasses = (
@@ -42,7 +41,7 @@ _TOKEN_WIDE: ErrorClasses = (error_classes.WrongPin, error_classes.TokenMissing,
 
 
 @dataclass(frozen=True)
-class Isolated(Generic[OutcomeT]):
+class Isolated[OutcomeT: Outcome[Any]]:
     """The outcome of one operation for a list of keys, with the keys that its failure is about.
 
     Attributes:
@@ -56,7 +55,7 @@ class Isolated(Generic[OutcomeT]):
     is_fatal: bool = False
 
 
-def run_isolated[ItemT: Mapping[str, Any]](
+def run_isolated[OutcomeT: Outcome[Any], ItemT: Mapping[str, Any]](
     kind: type[OutcomeT],
     items: Sequence[ItemT],
     work: Callable[[Sequence[ItemT]], OutcomeT],
@@ -107,7 +106,7 @@ def run_isolated[ItemT: Mapping[str, Any]](
     return Isolated(_combine(attempts, failures), errors)
 
 
-def run_by_store[ItemT: Mapping[str, Any]](
+def run_by_store[OutcomeT: Outcome[Any], ItemT: Mapping[str, Any]](
     kind: type[OutcomeT], items: Sequence[ItemT], work: Callable[[Sequence[ItemT]], OutcomeT]
 ) -> OutcomeT:
     """Call ``work`` for the items, and again for those of each store if a token fails. Other errors stop all keys.
@@ -176,7 +175,7 @@ def _blame[ItemT: Mapping[str, Any]](
     return refusals
 
 
-def _combine(attempts: Sequence[OutcomeT], failures: Sequence[Failure]) -> OutcomeT:
+def _combine[OutcomeT: Outcome[Any]](attempts: Sequence[OutcomeT], failures: Sequence[Failure]) -> OutcomeT:
     """Return one outcome for all attempts. Only ``failures`` count; the other failed ones were repeated in parts."""
     if len(attempts) == 1:
         return attempts[0]

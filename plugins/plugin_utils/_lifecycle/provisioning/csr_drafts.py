@@ -15,7 +15,6 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Optional
 
 from ....module_utils._base.errors import FormatError, OptionError
 from ....module_utils._base.formats import canonical
@@ -23,7 +22,7 @@ from ....module_utils._protocol import csr, key_certificate
 from ..._ansible.host_reply import HostReply, explain_malformed_reply
 from ..._certificates.issuer_kinds import registry
 
-_Prediction = HostReply[Optional[csr.DraftReply], csr.Row]
+_Prediction = HostReply[csr.DraftReply | None, csr.Row]
 _Inspection = HostReply[None, key_certificate.InspectionRow]
 
 

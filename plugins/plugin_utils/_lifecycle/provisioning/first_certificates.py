@@ -28,7 +28,7 @@ from ....module_utils._protocol.applied_keys import ItemsByModule, NewKeyCheck
 from ....module_utils._protocol.common import ErrorRow
 from ....module_utils._protocol.key_certificate import KeyItem
 from ..._ansible.failures import Failure
-from ..._ansible.outcomes import OutcomeT
+from ..._ansible.outcomes import Outcome
 from ..._certificates import issuers
 from ..._certificates.issuer_kinds import registry
 from ..._certificates.issuer_kinds.issuer import CheckContext, SubjectKey
@@ -244,7 +244,7 @@ def explain_outdated_keys(outcome: PassOutcome, staged_paths: Collection[str]) -
         outcome.generated = _reword(outcome.generated, outcome.errors[path], error)
 
 
-def _reword(outcome: OutcomeT, old: ErrorRow, new: ErrorRow) -> OutcomeT:
+def _reword[OutcomeT: Outcome[Any]](outcome: OutcomeT, old: ErrorRow, new: ErrorRow) -> OutcomeT:
     """Return an outcome in whose failure one key's error is replaced."""
     if outcome.failure is None:
         return outcome

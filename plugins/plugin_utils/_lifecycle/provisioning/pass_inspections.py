@@ -11,7 +11,7 @@ from typing import Any
 
 from ....module_utils._protocol import csr, key_archive, key_certificate, private_key
 from ....module_utils._protocol.applied_keys import ItemsByModule
-from ....module_utils._protocol.step import AnyStep, ReplyT, RequestT, RowT, Step
+from ....module_utils._protocol.step import AnyStep, Step
 from ..operations.batch_connection import BatchConnection
 from ..operations.batch_steps import Inspection, StepCall
 
@@ -70,7 +70,7 @@ class PassInspections:
         self.csrs.detach()
         self.certificates.detach()
 
-    def _attach(
+    def _attach[RequestT, ReplyT, RowT](
         self,
         step: Step[RequestT, ReplyT, RowT],
         relay: RequestT,

@@ -14,7 +14,7 @@ from ....module_utils._base.errors import KeyLost
 from ....module_utils._protocol import csr, key_archive, key_certificate, private_key
 from ....module_utils._protocol.common import ErrorRow, TaskResult
 from ..._ansible.failures import Failure, FailureValues
-from ..._ansible.outcomes import Outcome, OutcomeT
+from ..._ansible.outcomes import Outcome
 from ..._custody.archive.archive_results import Archived
 from ..operations.certification import Certified
 from ..operations.isolation import Isolated
@@ -107,7 +107,7 @@ class PassOutcome:
         outcomes: list[Outcome[Any] | None] = [self.generated, self.archived, self.requested, self.certified]
         return [*filter(None, outcomes), *self.further]
 
-    def accept(self, isolated: Isolated[OutcomeT]) -> OutcomeT:
+    def accept[OutcomeT: Outcome[Any]](self, isolated: Isolated[OutcomeT]) -> OutcomeT:
         """Record an operation's failures, and return its outcome."""
         self.errors = {**isolated.errors, **self.errors}
         if isolated.is_fatal:

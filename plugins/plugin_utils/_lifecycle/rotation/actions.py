@@ -9,7 +9,6 @@ from __future__ import annotations
 import datetime
 import enum
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
 
 from ....module_utils._base.errors import KeyopsError
 from ....module_utils._base.messages import Message
@@ -43,8 +42,7 @@ class NextStep(enum.Enum):
 REPLACING_STEPS = (NextStep.DISCARD, NextStep.PREPARE, NextStep.SWITCH)
 BUSY_STEPS = tuple(step for step in NextStep if step is not NextStep.NONE)
 
-if TYPE_CHECKING:  # the tests of the code for hosts import this file on Python 3.9
-    Action = UpkeepStep | NextStep
+Action = UpkeepStep | NextStep
 
 
 @dataclass(frozen=True)

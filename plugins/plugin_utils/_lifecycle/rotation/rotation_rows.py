@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from ....module_utils._base import remedies
 from ....module_utils._base.errors import FormatError
@@ -90,8 +90,6 @@ _TIMES = (
     "replaced",
     "replaced_on_controller",
 )
-
-_RowT = TypeVar("_RowT", InspectionRow, Row)
 
 
 class CheckedRow(InspectionRow, total=False):
@@ -178,8 +176,8 @@ def get_key_ids(row: Row) -> tuple[str, str]:
 
 
 def _check_rows[RowT: (InspectionRow, Row)](
-    items: Sequence[KeyItem], reply: HostReply[Any, _RowT], check_row: Callable[[Any], None]
-) -> list[_RowT]:
+    items: Sequence[KeyItem], reply: HostReply[Any, RowT], check_row: Callable[[Any], None]
+) -> list[RowT]:
     """Return the host's per-key results; raise FormatError unless each is valid and they match ``items`` in order."""
     with explain_malformed_reply("its keys"):
         for row in reply.results:

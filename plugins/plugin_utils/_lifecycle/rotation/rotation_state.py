@@ -15,7 +15,7 @@ from ....module_utils._base.messages import Message
 from ....module_utils._protocol import key_archive, key_rotation, key_services
 from ....module_utils._protocol.applied_keys import Options
 from ....module_utils._protocol.common import Diff, ErrorRow, TaskResult
-from ....module_utils._protocol.step import AnyStep, RowT
+from ....module_utils._protocol.step import AnyStep
 from ..._ansible.host_reply import HostFailed, HostReply
 from ..._ansible.managed_host import ManagedHost, Placement
 from ..._ansible.outcomes import Outcome
@@ -26,7 +26,6 @@ from ..._state.ledger.holders import Sharers
 from ..operations import archiving, isolation
 from ..operations.batch_connection import BatchConnection
 from ..operations.batch_steps import Inspection
-from ..operations.isolation import ItemT
 from ..provisioning.issuer_upkeep import Upkeep
 from . import actions, planned_keys, rotation_diffs, vanished_keys
 from .actions import NextStep, Scope
@@ -271,7 +270,7 @@ class RotationState:
         self.plan(keys)
         self.accept_plans(keys)
 
-    def run_isolated(
+    def run_isolated[ItemT: Mapping[str, Any], RowT](
         self,
         items: Sequence[ItemT],
         work: Callable[[Sequence[ItemT]], Outcome[RowT]],

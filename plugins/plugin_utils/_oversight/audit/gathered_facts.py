@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import Any, TypeVar
+from typing import Any
 
 from ....module_utils._base.errors import FileError
 from ..._ansible import spool
@@ -20,7 +20,6 @@ from ..host_survey.survey import Extent, HostSurvey, NotSearched, ObservedCertif
 _MAX_REMOTE_CERTIFICATES = 100
 #: The most distinct algorithms that one host may report.
 _MAX_ALGORITHMS = 32
-_Key = TypeVar("_Key", bound=ObservedKey)
 
 
 def read_hosts(gathered: Mapping[str, Any], declared: Mapping[str, Sequence[Declaration]]) -> tuple[HostSurvey, ...]:
@@ -51,9 +50,9 @@ def _link_certificates_across_hosts(hosts: Sequence[HostSurvey]) -> tuple[HostSu
     return tuple(completed)
 
 
-def _attach_remote_certificates[Key: ObservedKey](
-    key: _Key, certificates_by_key: Mapping[str, Sequence[ObservedCertificate]]
-) -> _Key:
+def _attach_remote_certificates[KeyT: ObservedKey](
+    key: KeyT, certificates_by_key: Mapping[str, Sequence[ObservedCertificate]]
+) -> KeyT:
     """Return the key with its certificates from other hosts attached, without duplicates."""
     if not key.key_id:
         return key

@@ -19,7 +19,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import TypeVar
 
 from ....module_utils._base.errors import FormatError
 from ....module_utils._base.formats.serial_numbers import SerialNumber
@@ -32,7 +31,6 @@ from .fleet_facts import Finding
 
 #: The most certificates with one issuer name whose signatures are compared with the key of a listed certificate.
 _MAX_ISSUED_PER_NAME = 100
-_Key = TypeVar("_Key", bound=ObservedKey)
 
 
 def mark_certificates(hosts: Sequence[HostSurvey], vouched: Collection[str]) -> tuple[HostSurvey, ...]:
@@ -153,7 +151,7 @@ def _mark_host(host: HostSurvey, marked: Mapping[ObservedCertificate, ObservedCe
     return replace(host, keys=keys, certificates=_substitute(host.certificates, marked))
 
 
-def _mark_key[Key: ObservedKey](key: _Key, marked: Mapping[ObservedCertificate, ObservedCertificate]) -> _Key:
+def _mark_key[KeyT: ObservedKey](key: KeyT, marked: Mapping[ObservedCertificate, ObservedCertificate]) -> KeyT:
     if not any(certificate in marked for certificate in key.certificates + key.remote_certificates):
         return key
     certificates = _substitute(key.certificates, marked)

@@ -14,7 +14,7 @@ import datetime
 import functools
 import re
 from collections.abc import Callable, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from ....module_utils._base import algorithms
 from ....module_utils._base.errors import FormatError
@@ -35,7 +35,6 @@ _ALGORITHM_NAMES = frozenset(algorithms.BY_NAME)
 UNKNOWN = "unknown"
 _MAX_TIME = datetime.datetime(9000, 1, 1, tzinfo=datetime.UTC)
 _MODE = re.compile("[0-7]{3,5}")
-_ValueT = TypeVar("_ValueT")
 
 
 class RowReader:
@@ -52,7 +51,7 @@ class RowReader:
         self.malformed_count = 0
         self.excess_count = 0
 
-    def read_rows(self, name: str, parse: Callable[[Any], _ValueT | None]) -> list[_ValueT]:
+    def read_rows[ValueT](self, name: str, parse: Callable[[Any], ValueT | None]) -> list[ValueT]:
         """Parse each entry of the list ``name`` in a module's result, skipping malformed ones and None results."""
         return self._read_all(self._result.get(name), parse)
 
@@ -60,7 +59,9 @@ class RowReader:
         """Return a bounded number of dictionaries from the list ``row[name]``, skipping malformed items."""
         return self._read_all(row.get(name), dict, MAX_ITEMS_PER_ROW)
 
-    def _read_all(self, rows: Any, parse: Callable[[Any], _ValueT | None], limit: int | None = None) -> list[_ValueT]:
+    def _read_all[ValueT](
+        self, rows: Any, parse: Callable[[Any], ValueT | None], limit: int | None = None
+    ) -> list[ValueT]:
         """Parse up to ``limit`` entries of an untrusted list, and count the malformed and the excess ones."""
         if rows is None:
             return []
@@ -77,7 +78,7 @@ class RowReader:
                 values.append(value)
         return values
 
-    def read(self, parse: Callable[[Any], _ValueT], value: Any) -> _ValueT | None:
+    def read[ValueT](self, parse: Callable[[Any], ValueT], value: Any) -> ValueT | None:
         """Return ``parse(value)``. If the value is malformed, count it and return None."""
         try:
             return parse(value)

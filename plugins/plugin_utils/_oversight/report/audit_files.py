@@ -17,7 +17,7 @@ import os
 import stat
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from ....module_utils._base.errors import FileError, FormatError, OptionError
 from ....module_utils._base.formats import times
@@ -38,7 +38,6 @@ _MAX_OUTCOME_BYTES = 1 << 31
 _MAX_SMALL_FILE_BYTES = 1 << 20
 #: The number of list items that are encoded as JSON in one call. Encoding them one by one takes 50 % longer.
 _ROWS_PER_BATCH = 500
-_ValueT = TypeVar("_ValueT")
 
 
 @dataclass(frozen=True)
@@ -277,8 +276,8 @@ def _head_to_json(head: Head) -> LogHead:
 
 
 def _read_json_file[ValueT](
-    path: str, convert: Callable[[Any], _ValueT], remedy: str, limit: int = _MAX_SMALL_FILE_BYTES
-) -> _ValueT | None:
+    path: str, convert: Callable[[Any], ValueT], remedy: str, limit: int = _MAX_SMALL_FILE_BYTES
+) -> ValueT | None:
     """Read a JSON file from an earlier audit and pass its value to ``convert``. Return None if it does not exist.
 
     Raises:

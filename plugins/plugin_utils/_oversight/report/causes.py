@@ -10,9 +10,6 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import zip_longest
-from typing import TypeVar
-
-_Item = TypeVar("_Item")
 
 #: IDs and timestamps.
 _VARYING = re.compile(r"\b[0-9a-f]{8,}\b|\d{4}-\d\d-\d\d(?:[T ][\d:]{5,8}Z?)?")
@@ -39,18 +36,18 @@ def identify(kind: str, message: str, host: str, key: str = "") -> Cause:
     return Cause(kind, _VARYING.sub("*", message))
 
 
-def group[Item](causes: Mapping[_Item, Cause]) -> list[list[_Item]]:
+def group[ItemT](causes: Mapping[ItemT, Cause]) -> list[list[ItemT]]:
     """Return the items of each cause. The kinds take turns, because the messages of one kind may all differ."""
-    by_kind: dict[str, dict[str, list[_Item]]] = {}
+    by_kind: dict[str, dict[str, list[ItemT]]] = {}
     for item, cause in causes.items():
         by_pattern = by_kind.setdefault(cause.kind, {})
         by_pattern.setdefault(cause.pattern, []).append(item)
     return interleave(list(by_pattern.values()) for by_pattern in by_kind.values())
 
 
-def interleave[Item](groups: Iterable[Sequence[_Item]]) -> list[_Item]:
+def interleave[ItemT](groups: Iterable[Sequence[ItemT]]) -> list[ItemT]:
     """Return the first item of each group, then the second of each, and so on."""
-    items: list[_Item] = []
+    items: list[ItemT] = []
     for one_of_each in zip_longest(*groups):
         items += [item for item in one_of_each if item is not None]
     return items

@@ -13,14 +13,11 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, ClassVar, TypedDict, TypeVar
+from typing import Any, ClassVar, Self, TypedDict
 
 from ..._ansible.failures import Failure, FailureValues
-from ..._ansible.module_calls import Call, CallResult, OptionsT, ValuesT
+from ..._ansible.module_calls import Call, CallResult
 from ..._ansible.play_access import Entry, PlayAccess
-
-ReplyT = TypeVar("ReplyT")
-ErrandT = TypeVar("ErrandT", bound="Errand[Any]")
 
 #: The subclasses of Errand, by name.
 _KINDS: dict[str, type[Errand[Any]]] = {}
@@ -79,7 +76,7 @@ class Supplies:
     options: Mapping[str, Any] = dataclasses.field(repr=False)
     earlier_reply: Any = None
 
-    def call(
+    def call[OptionsT: Mapping[str, object], ValuesT](
         self,
         call: Call[OptionsT, ValuesT],
         options: OptionsT,
@@ -118,7 +115,7 @@ class Errand[ReplyT]:
         _KINDS[cls.__name__] = cls
 
     @classmethod
-    def perform(cls: type[ErrandT], errands: Sequence[ErrandT], supplies: Supplies) -> Sequence[Answer[Any]]:
+    def perform(cls, errands: Sequence[Self], supplies: Supplies) -> Sequence[Answer[Any]]:
         """Carry out a batch of errands within their task, and return an answer for each."""
         raise NotImplementedError
 
@@ -132,7 +129,7 @@ class Errand[ReplyT]:
 
 
 @dataclass(frozen=True, kw_only=True)
-class CaErrand(Errand[ReplyT]):
+class CaErrand[ReplyT](Errand[ReplyT]):
     """An errand whose task is delegated to a CA's host.
 
     Attributes:
@@ -145,7 +142,7 @@ class CaErrand(Errand[ReplyT]):
 
 
 @dataclass(frozen=True, kw_only=True)
-class HostErrand(Errand[ReplyT]):
+class HostErrand[ReplyT](Errand[ReplyT]):
     """An errand whose tasks run for the host that has sent it."""
 
     #: The file in playbooks/tasks/errands/ with those tasks, which get the errand's fields.

@@ -23,7 +23,7 @@ from ..._ansible.failures import Failure
 from ..._ansible.module_calls import CallResult
 from ..._certificates import ca_dependants
 from . import calls
-from .errand import Answer, CaErrand, HostErrand, ReplyT, Supplies
+from .errand import Answer, CaErrand, HostErrand, Supplies
 
 if TYPE_CHECKING:
     from ....module_utils._protocol import acme_order
@@ -147,7 +147,7 @@ class RevokeCertificates(CaErrand["RevokedValues"]):
 
 
 @dataclass(frozen=True, kw_only=True)
-class _DeclaredCaErrand(CaErrand[ReplyT]):
+class _DeclaredCaErrand[ReplyT](CaErrand[ReplyT]):
     """An errand to any CA of the inventory, which need not be an issuer.
 
     Attributes:

@@ -10,7 +10,7 @@ import abc
 import dataclasses
 import time
 from collections.abc import Mapping
-from typing import Any, ClassVar, TypedDict, TypeVar
+from typing import Any, ClassVar, TypedDict
 
 from ....module_utils._base.errors import KeyopsError
 from ....module_utils._protocol.common import TaskResult
@@ -21,8 +21,6 @@ from ..._ansible.play_access import PlayAccess
 from ..errands import order, running
 from ..errands.board import Board, Pause
 from .run import WAIT, Journal, Paused, Run, Stopped
-
-InputsT = TypeVar("InputsT")
 
 
 class Routine[InputsT](abc.ABC):

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Collection, Iterable, Mapping
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from ....module_utils._base import messages
 from ....module_utils._base.errors import OptionError, StateError
@@ -23,14 +23,13 @@ from ....module_utils._base.messages import Message
 from ....module_utils._protocol.common import TaskResult
 from ..._ansible.failures import Failure
 from ..._ansible.lifecycle_action import HostUnreachable
-from ..._ansible.module_calls import Call, CallResult, OptionsT, ValuesT
+from ..._ansible.module_calls import Call, CallResult
 from ..._ansible.play_access import Entry, PlayAccess
 from ..._ansible.variable_scope import VariableScope
 from ..errands import order
 from ..errands.board import Pause
-from ..errands.errand import Answer, DumpedAnswer, Errand, ReplyT
+from ..errands.errand import Answer, DumpedAnswer, Errand
 
-ValueT = TypeVar("ValueT")
 #: The name and the result of each step so far, as JSON values.
 Journal = list[tuple[str, Any]]
 
@@ -54,14 +53,14 @@ class Stopped(Exception):
         self.failure = Failure.read(result)
 
 
-def require_success(result: CallResult[ValuesT]) -> ValuesT:
+def require_success[ValuesT](result: CallResult[ValuesT]) -> ValuesT:
     """Return a module's values, or stop the routine if it has failed."""
     if result.failure:
         raise Stopped(result.raw)
     return result.values
 
 
-class Ticket(Generic[ReplyT]):
+class Ticket[ReplyT]:
     """An errand that was sent. It has its answer after the next wait."""
 
     def __init__(self, errand: Errand[ReplyT]) -> None:
@@ -92,7 +91,7 @@ class Run:
         self._reached_stage = order.FIRST
         self._tickets: list[Ticket[Any]] = []
 
-    def call(
+    def call[OptionsT: Mapping[str, object], ValuesT](
         self,
         call: Call[OptionsT, ValuesT],
         options: OptionsT,
@@ -133,7 +132,7 @@ class Run:
         """Return one of the task's options that all routines have, or None."""
         return self._common_options.get(name)
 
-    def remember(self, read: Callable[[], ValueT]) -> ValueT:
+    def remember[ValueT](self, read: Callable[[], ValueT]) -> ValueT:
         """Call ``read`` once, and return the same JSON value whenever a later task replays this step."""
         return self._take_step("remember", read)
 
@@ -167,7 +166,7 @@ class Run:
         values = {option: scope.read(variable) for option, variable in variables.items() if variable not in unset}
         return {option: str(value) for option, value in values.items() if value not in (None, "")}
 
-    def send(self, errand: Errand[ReplyT]) -> Ticket[ReplyT]:
+    def send[ReplyT](self, errand: Errand[ReplyT]) -> Ticket[ReplyT]:
         """Queue an errand, which runs when the routine next waits."""
         ticket = Ticket(errand)
         self._tickets.append(ticket)
@@ -200,7 +199,7 @@ class Run:
         self._tickets = []
         self._reached_stage = stage
 
-    def _take_step(self, name: str, perform: Callable[[], ValueT]) -> ValueT:
+    def _take_step[ValueT](self, name: str, perform: Callable[[], ValueT]) -> ValueT:
         """Return a step's result from the journal, after performing the step if no earlier task has."""
         if self._position == len(self._journal):
             self._journal.append((name, perform()))

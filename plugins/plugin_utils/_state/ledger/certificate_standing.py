@@ -27,7 +27,7 @@ import contextlib
 import enum
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from ....module_utils._base.errors import FormatError, VaultError
 from ....module_utils._base.formats import canonical, paths, times
@@ -72,9 +72,6 @@ class Certificate(Protocol):
     @property
     def is_self_signed(self) -> bool:
         """Whether it depends on no CA."""
-
-
-CertificateT = TypeVar("CertificateT", bound=Certificate)
 
 
 def find_revoked[CertificateT: Certificate](

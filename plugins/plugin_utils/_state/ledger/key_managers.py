@@ -17,7 +17,6 @@ import posixpath
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Union
 
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations import spellings
@@ -30,7 +29,7 @@ from .entries import item_descriptions
 from .entries.item_descriptions import Description
 
 #: What an item declares: the location of a key, or a pattern.
-Coverage = Union[str, KeyPattern]
+Coverage = str | KeyPattern
 
 #: Stands in a command for a playbook that is unknown, or that the project does not have.
 PLAYBOOK_PLACEHOLDER = "YOUR_PLAYBOOK"

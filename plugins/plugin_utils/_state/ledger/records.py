@@ -16,7 +16,6 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import chain, groupby, islice
-from typing import Union
 
 from ....module_utils._base.errors import FormatError, ObjectNotFound, RecordMismatch
 from ....module_utils._base.formats import paths, record
@@ -52,7 +51,7 @@ class RecordProblem:
         return Message("invalid-record-skipped", cause, place=self.path)
 
 
-RevisionOrProblem = Union[Record, RecordProblem]
+RevisionOrProblem = Record | RecordProblem
 #: The revisions of some keys by key ID, as ``read_revisions`` returns them.
 RevisionsByKey = Mapping[str, Iterable[RevisionOrProblem]]
 #: The valid revisions of some keys, by key ID.

@@ -13,7 +13,7 @@ from __future__ import annotations
 import datetime
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import NamedTuple, Union
+from typing import NamedTuple
 
 from ....module_utils._base.formats import times
 from ....module_utils._base.locations import spellings
@@ -26,7 +26,7 @@ from .entries import managed_keys, observed_cas, observed_keys
 from .entries.observed_keys import ObservedKey
 
 #: What an item declares: the location of a key, or a pattern.
-Coverage = Union[str, KeyPattern]
+Coverage = str | KeyPattern
 #: Returns whether a CRL with this validity period is overdue.
 IsOverdue = Callable[[datetime.datetime, datetime.datetime], bool]
 

@@ -24,7 +24,7 @@ import sqlite3
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import quote
 
 from ....module_utils._base.errors import (
@@ -38,8 +38,6 @@ from ....module_utils._base.errors import (
 from ....module_utils._base.remedies import offer
 from . import readme
 from .contract import Paths, Vault
-
-_Result = TypeVar("_Result")
 
 APPLICATION_ID = 0x6B6F7631  # "kov1"
 SCHEMA_VERSION = 1
@@ -315,7 +313,7 @@ class SqliteVault(Vault):
         if not self._writable:
             raise VaultReadOnly(f"the vault {self._path} was opened for reading only")
 
-    def _run(self, operation: Callable[[sqlite3.Connection], _Result], timeout: float | None = None) -> _Result:
+    def _run[Result](self, operation: Callable[[sqlite3.Connection], Result], timeout: float | None = None) -> Result:
         """Run a database operation and return its result, retrying from its start while the database is locked."""
         if os.getpid() != self._process:
             raise VaultError("an open vault cannot be passed to another process; open it there")

@@ -10,7 +10,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from ....module_utils._base import messages
 from ....module_utils._base.errors import KeyopsError
@@ -19,9 +19,6 @@ from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import Remedy
 from ..._messages.catalogue import entries
 from ..._messages.catalogue.entry import Kind
-
-FoundT = TypeVar("FoundT", str, Message)
-_Result = TypeVar("_Result")
 
 _MAX_LISTED_HOSTS = 3
 _PIN_IN_URI = re.compile(r"pin-value=[^&;\s]*", re.IGNORECASE)
@@ -70,12 +67,12 @@ class RunOnce:
         """Start without results."""
         self._results: dict[tuple[object, str], Any] = {}
 
-    def __call__(self, check: Callable[..., _Result], *arguments: object) -> _Result:
+    def __call__[Result](self, check: Callable[..., Result], *arguments: object) -> Result:
         """Return the result of ``check`` for these arguments."""
         identity = (check, repr(arguments))
         if identity not in self._results:
             self._results[identity] = check(*arguments)
-        return cast(_Result, self._results[identity])
+        return cast(Result, self._results[identity])
 
 
 def format_lines(texts_by_host: Mapping[str, Iterable[str]]) -> list[str]:

@@ -22,7 +22,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import asdict
-from typing import Any, TypeVar
+from typing import Any
 
 from .....module_utils._base.errors import NotAVault, OptionError, VaultForbidden, VaultFull
 from .....module_utils._base.messages import Message
@@ -43,8 +43,6 @@ except ImportError:
 else:
     _HAS_LIBRARIES = True
 
-_Item = TypeVar("_Item")
-_Result = TypeVar("_Result")
 
 #: Transient HTTP statuses: too many requests, state not replicated yet, sealed, standby, no leader, storage not ready.
 #: HashiCorp Vault answers 474 on a standby that has lost its leader, and 530 on a node that was removed.
@@ -122,7 +120,7 @@ class Server:
             token_cache.set_value(cache_key, asdict(self._product))
         return self._product
 
-    def map_concurrently(self, function: Callable[[_Item], _Result], items: Iterable[_Item]) -> list[_Result]:
+    def map_concurrently[Item, Result](self, function: Callable[[Item], Result], items: Iterable[Item]) -> list[Result]:
         """Call a function for every item, in one thread per connection, and return the results in the items' order."""
         item_list = list(items)
         if len(item_list) < 2:
