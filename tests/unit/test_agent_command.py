@@ -98,7 +98,7 @@ def test_an_omitted_post_quantum_key_is_added_later(own):
     assert post_quantum_layer.read_recipient(certificate).kem.name == "ml-kem-1024"
 
 
-@pytest.mark.system
+@pytest.mark.needs("openssl-3.6")
 def test_a_post_quantum_key_in_the_default_form_of_openssl_works(own):
     (own / "post-quantum.pem").unlink()
     command = [other_openssl.find("3.6"), "genpkey", "-algorithm", "ML-KEM-1024", "-aes256", "-pass", "stdin"]
@@ -154,7 +154,6 @@ def run_with_bytes(path, command, typed, charset="utf-8"):
     return runner.invoke(cli.main, [command, "--dir", str(path)], input=typed, catch_exceptions=False)
 
 
-@pytest.mark.system
 def test_any_byte_from_a_pipe_is_survived(own):
     for byte in range(256):
         assert run_with_bytes(own, "passphrase", b"a%cb\n" % byte).exit_code == 1
@@ -196,7 +195,6 @@ def test_only_intel_macs_keep_the_last_cryptography_with_wheels_for_them(system)
     assert versions[-1] == ("48.0.1" if system == "darwin x86_64" else "49.0.0")
 
 
-@pytest.mark.system
 def test_a_killed_change_leaves_one_passphrase(enrolled, tmp_path):
     outcomes = set()
     for number in itertools.count(1):

@@ -50,7 +50,6 @@ class Archive:
         return {row["agent"]: row["files"][0] for row in result["results"]}
 
 
-@pytest.mark.system
 @pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.name)
 def test_an_agent_of_a_release_answers_a_letter(home, release):
@@ -123,7 +122,6 @@ def test_enrolling_again_remembers_the_named_keys_too(anna):
     assert run("check").exit_code == 0
 
 
-@pytest.mark.system
 def test_keys_on_a_card_from_other_tools_are_named_once(home, anna, archive):
     anna.take_card()
 

@@ -56,7 +56,6 @@ def record(path, **keys):
     (path / "places.yml").write_text(yaml.safe_dump(settings))
 
 
-@pytest.mark.system
 @pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.name)
 def test_a_copy_with_lost_modes_and_windows_line_ends_works_and_becomes_private(home, release):
@@ -98,7 +97,6 @@ def test_only_a_copy_in_the_home_directory_is_made_private(home, tmp_path_factor
     assert (backup / "signing.key").stat().st_mode & 0o777 == 0o777
 
 
-@pytest.mark.system
 def test_enrolling_again_uses_the_key_files_of_a_copy(home):
     path = restore(home / "keyops" / NAME)
     assert run("renew").exit_code == 0
@@ -108,7 +106,6 @@ def test_enrolling_again_uses_the_key_files_of_a_copy(home):
     assert not (home / "old").exists()
 
 
-@pytest.mark.system
 def test_enrolling_again_finds_a_copy_that_is_too_deep(home):
     restore(home / "keyops/keyops" / NAME)
     assert run("renew").exit_code == 0
@@ -169,7 +166,6 @@ def test_a_pin_file_moves_with_the_directory_but_a_library_does_not(home):
     assert moved_paths.locate_card_key(home, recorded) == f"{key}&pin-source={home}/pin"
 
 
-@pytest.mark.system
 def test_a_cards_library_is_found_or_named_once(home):
     store = token_host.softhsm(home / "card", "anna").store
 

@@ -80,7 +80,6 @@ def test_a_source_is_compiled_once_and_again_after_an_edit_that_keeps_its_size_a
     assert installation.load() == "new cached"
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("mode", ["TIMESTAMP", "UNCHECKED_HASH"])
 def test_bytecode_that_python_would_not_compare_with_its_source_is_replaced(installation, mode):
     bytecode = installation.cache / f"sample.{sys.implementation.cache_tag}.pyc"
@@ -91,7 +90,6 @@ def test_bytecode_that_python_would_not_compare_with_its_source_is_replaced(inst
     assert installation.load() == "new cached"
 
 
-@pytest.mark.system
 def test_a_plugin_that_ansible_loads_itself_is_also_compiled_again_after_such_an_edit(installation):
     plugin = installation.plugins / "lookup/sample.py"
     plugin.parent.mkdir()
@@ -104,7 +102,6 @@ def test_a_plugin_that_ansible_loads_itself_is_also_compiled_again_after_such_an
     assert b"new" in (plugin.parent / f"__pycache__/sample.{sys.implementation.cache_tag}.pyc").read_bytes()
 
 
-@pytest.mark.system
 def test_the_bytecode_of_a_removed_source_is_not_loaded(installation):
     installation.load()
     installation.source.unlink()
@@ -113,20 +110,17 @@ def test_the_bytecode_of_a_removed_source_is_not_loaded(installation):
         installation.load()
 
 
-@pytest.mark.system
 def test_an_installation_without_room_for_bytecode_works(installation):
     installation.cache.touch()  # unlike permissions, this also stops root
     assert installation.load() == "old compiled"
     assert installation.load() == "old compiled"
 
 
-@pytest.mark.system
 def test_pythons_variable_prevents_writing(installation):
     assert installation.load(PYTHONDONTWRITEBYTECODE="1") == "old compiled"
     assert not installation.cache.exists()
 
 
-@pytest.mark.system
 def test_the_manuals_command_compiles_an_installation_beforehand(installation):
     page = (CHECKOUT / "docs/reference/schedule.md").read_text()
     [command] = re.findall(r"RUN \$PYCMD (-m compileall .+)", page)

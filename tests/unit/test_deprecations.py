@@ -62,7 +62,6 @@ def _write_play(directory: Path, tasks: list[dict]) -> None:
     (directory / "play.json").write_text(json.dumps([play]))
 
 
-@pytest.mark.system
 def test_a_run_with_deprecations_fails(tmp_path: Path) -> None:
     (tmp_path / "action_plugins").mkdir()
     (tmp_path / "action_plugins/old.py").write_text(_OLD_ACTION)
@@ -76,7 +75,6 @@ def test_a_run_with_deprecations_fails(tmp_path: Path) -> None:
     assert "an old action" in listed and "invalid escape sequence" in listed
 
 
-@pytest.mark.system
 def test_the_callback_reads_templated_options_without_a_deprecation(tmp_path: Path) -> None:
     """The task fails before it has results, so its keys are counted from its options."""
     failing = task("key_archive", keys="{{ [{'key': '/a.key'}, {'key': '/b.key'}] }}", vault={"path": "relative"})

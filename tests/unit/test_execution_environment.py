@@ -17,9 +17,6 @@ import yaml
 
 from ansible_collections.keyops.lifecycle.plugins.doc_fragments.vault import ModuleDocFragment
 
-pytestmark = pytest.mark.system
-
-
 ROOT = Path(__file__).parents[2]
 
 

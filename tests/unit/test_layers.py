@@ -74,7 +74,6 @@ def test_own_imports_are_relative_and_are_seen() -> None:
     assert "module_utils._base.errors.KeyopsError" in names
 
 
-@pytest.mark.system
 def test_imports_point_one_way() -> None:
     assert len(files()) > 500
     for path in files():

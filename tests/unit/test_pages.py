@@ -120,7 +120,6 @@ def test_links_lead_to_pages_and_headings() -> None:
     assert [link for page in PAGES for link in broken_links(page)] == []
 
 
-@pytest.mark.system
 def test_the_code_names_pages_that_exist() -> None:
     named = [
         (path, name)

@@ -39,7 +39,7 @@ def read_public_key(data):
     return openssl("pkey", "-passin", f"pass:{PASSPHRASE}", "-pubout", "-outform", "DER", data=data)
 
 
-@pytest.mark.system
+@pytest.mark.needs("openssl-3.6")
 @pytest.mark.parametrize("name", NAMES)
 def test_openssl_reads_a_generated_key(name):
     usage = "signature" if "dsa" in name else "key_transport"
@@ -51,7 +51,7 @@ def test_openssl_reads_a_generated_key(name):
 
 
 @pytest.mark.full(except_first=5)
-@pytest.mark.system
+@pytest.mark.needs("openssl-3.6")
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.parametrize("options", [[], ["-outform", "DER"], ["-aes256", "-pass", f"pass:{PASSPHRASE}"]])
 def test_the_default_form_of_openssl_is_reduced_to_the_seed(name, options):
@@ -63,7 +63,7 @@ def test_the_default_form_of_openssl_is_reduced_to_the_seed(name, options):
     assert len(key.pkcs8) < 100
 
 
-@pytest.mark.system
+@pytest.mark.needs("openssl-3.6")
 @pytest.mark.parametrize("name", NAMES)
 def test_a_key_without_a_seed_is_named(name):
     with pytest.raises(KeyUnreadable, match=f"{name} key is in the expanded form without a seed"):
@@ -71,7 +71,7 @@ def test_a_key_without_a_seed_is_named(name):
 
 
 @pytest.mark.full(except_first=4)
-@pytest.mark.system
+@pytest.mark.needs("openssl-3.6")
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.parametrize("position", [0, -1])
 def test_a_seed_that_differs_from_the_expanded_key_is_refused(name, position):
@@ -85,7 +85,7 @@ def test_a_seed_that_differs_from_the_expanded_key_is_refused(name, position):
 
 
 @pytest.mark.full(except_first=4)
-@pytest.mark.system
+@pytest.mark.needs("openssl-3.6")
 @pytest.mark.parametrize("name", ["ml-dsa-44", "ml-kem-768"])
 @pytest.mark.parametrize("octets", ["", "8000", "800100", "3000", "3006020100020100", "0500"])
 def test_malformed_keys_are_unreadable(name, octets):
@@ -94,7 +94,7 @@ def test_malformed_keys_are_unreadable(name, octets):
         key_file.load(pkcs8.encode(replace(info, key=bytes.fromhex(octets))))
 
 
-@pytest.mark.system
+@pytest.mark.needs("openssl-3.6")
 def test_openssl_answers_the_challenge_as_the_format_says(tmp_path):
     (key,) = generate([("ml-kem-768", "key_transport")])
     path = tmp_path / "key.pem"

@@ -83,7 +83,6 @@ def host(task: HostTask[Options], row: FactsRow) -> FlowResult[FactsReply, Facts
 """
 
 
-@pytest.mark.system
 def test_mypy_finds_misspelt_members_on_both_sides(tmp_path):
     source = tmp_path / "misspelt.py"
     source.write_text(MISSPELT)

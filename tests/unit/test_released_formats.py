@@ -19,9 +19,6 @@ import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.letters import armour
 
-pytestmark = pytest.mark.system
-
-
 RELEASED = Path(__file__).parents[1] / "released"
 #: These releases precede tests/released/state.
 WITHOUT_STATE = {"a03f6f0", "0a87812"}

@@ -19,9 +19,6 @@ import pytest
 from harness.interface import describe, describe_command
 from harness.porting_guide import read_porting_guide
 
-pytestmark = pytest.mark.system
-
-
 CHECKOUT = Path(__file__).parents[2]
 (RELEASED,) = CHECKOUT.glob("tests/released/*.json")
 OPTION_PROPERTIES = ("default", "type", "elements", "choices", "aliases")

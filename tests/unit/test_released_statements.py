@@ -25,9 +25,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.recoverability import assessment, survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import location_notes, signing_register
 
-pytestmark = pytest.mark.system
-
-
 ARCHIVES = sorted(Path(__file__).parents[1].glob("released/statements/*.tar.xz"))
 
 

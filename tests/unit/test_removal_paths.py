@@ -22,6 +22,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.key_ac
     RemovalEvidence,
 )
 
+pytestmark = pytest.mark.guard
+
 ROOT = Path(__file__).resolve().parents[2]
 KEY_REMOVAL = "module_utils/_lifecycle/key_access/key_removal.py"
 
@@ -391,7 +393,6 @@ def _list_safe() -> set[tuple[str, str]]:
     return {(file, function) for file, functions in SAFE.items() for function in functions}
 
 
-@pytest.mark.system
 def test_code_that_destroys_is_in_key_removal_or_has_a_reason():
     outside = {(file, scope) for file, scope in _find_destructive() if file != KEY_REMOVAL}
     assert sorted(outside - _list_safe()) == []

@@ -104,6 +104,5 @@ def test_every_variable_and_option_of_a_key_has_a_description() -> None:
     assert [name for name, option in options.items() if not option.get("description")] == []
 
 
-@pytest.mark.system
 def test_the_schema_is_valid() -> None:
     jsonschema.Draft7Validator.check_schema(SCHEMA)

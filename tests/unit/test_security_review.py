@@ -21,6 +21,8 @@ ROOT = Path(__file__).resolve().parents[2]
 PAGE = "docs/security-review.md"
 HOST_CODE = "plugins/module_utils/"
 
+pytestmark = pytest.mark.guard
+
 
 def _read_guarded_names() -> set[str]:
     """Return the names in the page's table: ``file.function``, or ``.member`` of any object."""

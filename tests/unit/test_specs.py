@@ -55,7 +55,6 @@ def test_every_module_has_its_action_with_the_same_spec(name: str) -> None:
     assert action.argument_spec is importlib.import_module(f"{PACKAGE}modules.{name}").ARGUMENT_SPEC
 
 
-@pytest.mark.system
 def test_action_groups_hold_exactly_the_modules() -> None:
     groups = yaml.safe_load((ROOT / "meta" / "runtime.yml").read_text())["action_groups"]
     assert sorted(groups["all"]) == MODULES

@@ -43,7 +43,6 @@ def list_objects(host: TokenHost) -> list[object]:
     return sorted(host.store.folder.glob("tokens/*/*.object"))
 
 
-@pytest.mark.system
 def test_everything_works_on_softhsm_and_only_test_keys_are_destroyed(tmp_path: Path) -> None:
     host = token_host.softhsm(tmp_path)
     lookalike = "keyops-test-0123456789ab"

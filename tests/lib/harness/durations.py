@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 
 #: The seconds that all cases of one test function may take in ``make test``.
-BUDGET = 0.2
+BUDGET = 0.1
 
 _FILE = "tests/durations.txt"
 _HEADER = "# Written by `make durations`: the seconds for one case of each unit test that exceeds its budget.\n"
@@ -54,7 +54,7 @@ def _read_clock() -> float:
 
 
 class Recorder:
-    """The pytest plugin that measures each case, and updates the file after a run without failures.
+    """The pytest plugin that measures each case, and updates the file unless the run is interrupted.
 
     A case is charged for its module's shared fixtures, whichever case has built them, because it may be the only one
     that stays in ``make test``. The session's fixtures are free.
@@ -93,5 +93,6 @@ class Recorder:
             self._measured[name_test(report.nodeid)].append(report.charged_seconds)
 
     def pytest_sessionfinish(self, session: pytest.Session, exitstatus: int) -> None:
-        if exitstatus == pytest.ExitCode.OK and not hasattr(session.config, "workerinput"):
+        is_complete = exitstatus in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED)
+        if is_complete and not hasattr(session.config, "workerinput"):
             update_durations(session.config.rootpath, self._measured)

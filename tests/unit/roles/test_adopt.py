@@ -10,7 +10,6 @@ import json
 import sys
 from pathlib import Path
 
-import pytest
 from cryptography import x509
 from key_files import existing_keys
 
@@ -33,7 +32,6 @@ def write_inventory(directory: Path, **hosts: dict) -> Path:
     return directory / "inventory.json"
 
 
-@pytest.mark.system
 def test_check_mode_shows_the_file_and_an_incomplete_or_empty_search_fails(tmp_path: Path) -> None:
     existing_keys.issue(tmp_path / "etc" / "www", *existing_keys.TLS)
     existing_keys.issue(tmp_path / "etc" / TEMPLATE)
@@ -52,7 +50,6 @@ def test_check_mode_shows_the_file_and_an_incomplete_or_empty_search_fails(tmp_p
     assert not (tmp_path / "keyops-adopt").exists()
 
 
-@pytest.mark.system
 def test_provision_changes_no_adopted_file_and_evaluates_no_text_of_the_host(tmp_path: Path) -> None:
     etc = tmp_path / "etc"
     ca = existing_keys.issue(etc / "ca" / "ca", *existing_keys.CA, subject="/CN=CA")

@@ -42,7 +42,6 @@ def inventory(tmp_path: Path) -> Path:
     return made
 
 
-@pytest.mark.system
 def test_beside_a_folder_of_inventories(tmp_path: Path, inventory: Path) -> None:
     """Nothing is written where the next run would read it."""
     (tmp_path / "searched").mkdir()

@@ -8,14 +8,12 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-import pytest
 from key_files import existing_keys
 
 from ansible_collections.keyops.lifecycle.tests.unit.roles.test_adopt import write_inventory
 from ansible_collections.keyops.lifecycle.tests.unit.roles.test_audit_folder import run
 
 
-@pytest.mark.system
 def test_each_host_has_its_own_lead_time_and_issuer(tmp_path: Path) -> None:
     ca = existing_keys.issue(tmp_path / "ca", *existing_keys.CA, subject="/CN=CA", days=25)
     pair = existing_keys.issue(tmp_path / "etc" / "www", *existing_keys.TLS, issuer=ca, days=365)

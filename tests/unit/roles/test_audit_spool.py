@@ -12,7 +12,6 @@ import subprocess
 import sys
 from pathlib import Path
 
-import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
@@ -20,7 +19,6 @@ CHECKOUT = Path(__file__).resolve().parents[3]
 _FORM = (serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
 
 
-@pytest.mark.system
 def test_rows_are_in_a_private_file_until_the_play_fails(tmp_path: Path) -> None:
     local, searched = tmp_path / "local", tmp_path / "searched"
     searched.mkdir()

@@ -36,7 +36,6 @@ def summarize(fleet: CountedFleet, run: Run) -> list[str]:
     return json.loads(re.findall(r"keyops.lifecycle._finish_run (.*)", output)[-1])["msg"]
 
 
-@pytest.mark.system
 def test_the_summary_starts_with_totals_and_ends_with_the_next_step(tmp_path: Path) -> None:
     fleet = CountedFleet(tmp_path / "fleet", 2)
     assert summarize(fleet, Run("provision", limit="ca"))[0].startswith("1 host(s), 0 failed. 1 key(s) changed")
@@ -55,7 +54,6 @@ def test_the_summary_starts_with_totals_and_ends_with_the_next_step(tmp_path: Pa
         assert lines[-1] == "Next: recover or replace the lost keys, as described above."
 
 
-@pytest.mark.system
 def test_an_error_of_all_hosts_is_explained_once(tmp_path: Path) -> None:
     fleet = CountedFleet(tmp_path / "fleet", 2)
     lines = summarize(fleet, Run("provision", {"keyops_strict": True, "keyops_polcy": "default"}))
@@ -136,7 +134,6 @@ def test_an_error_gives_one_failure_with_its_class_and_then_the_summary(tmp_path
     assert "rescued=0" in done.stdout and "rescued=1" not in done.stdout
 
 
-@pytest.mark.system
 def test_the_summary_has_the_cause_if_a_hosts_python_does_not_start(tmp_path: Path) -> None:
     cause = "python3: error while loading shared libraries: libz.so.1"
     python = tmp_path / "python3"

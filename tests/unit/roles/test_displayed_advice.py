@@ -18,7 +18,6 @@ TASKS = [
 ]
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("displays_ok_hosts", ["true", "false"])
 def test_advice_and_reports_appear_once(tmp_path, displays_ok_hosts):
     (tmp_path / "play.json").write_text(json.dumps([{"hosts": "all", "gather_facts": False, "tasks": TASKS}]))

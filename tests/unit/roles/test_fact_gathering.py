@@ -52,7 +52,6 @@ def wide(part: object) -> list[dict]:
     return wrong
 
 
-@pytest.mark.system
 def test_nothing_gathers_the_environment() -> None:
     assert len(FILES) > 50
     assert {

@@ -84,7 +84,6 @@ def list_keys(folder):
     return [{"key": f"{folder}/login.key", "usage": "signature", "algorithm": "ec-p256"}]
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("strict", [False, True])
 def test_a_host_whose_keys_are_mistyped_is_not_passed_over_in_silence(tmp_path: Path, strict: bool) -> None:
     hosts = {"a": {"keyops_keys": list_keys(tmp_path)}, "b": {"keyops_key": list_keys(tmp_path)}}
@@ -93,7 +92,6 @@ def test_a_host_whose_keys_are_mistyped_is_not_passed_over_in_silence(tmp_path: 
     assert status == 2 and (tmp_path / "login.key").exists(), text
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("playbook", ["provision", "rotate"])
 def test_a_first_host_that_is_not_strict_does_not_delay_the_refusal(tmp_path: Path, playbook: str) -> None:
     hosts = {"a": {}, "b": {"keyops_strict": True, "keyops_polcy": "default", "keyops_keys": list_keys(tmp_path)}}
@@ -103,7 +101,6 @@ def test_a_first_host_that_is_not_strict_does_not_delay_the_refusal(tmp_path: Pa
     assert not (tmp_path / "login.key").exists()
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("playbook", ["provision", "rotate"])
 @pytest.mark.parametrize(("name", "value"), [("strict", "ture"), ("on_refusal", "ignore")])
 def test_a_wrong_value_is_refused_before_any_change(tmp_path: Path, playbook: str, name: str, value: str) -> None:
@@ -119,7 +116,6 @@ def test_a_playbook_without_work_names_the_mistyped_variable(tmp_path: Path) -> 
     assert "keyops_key (a): keyops.lifecycle has no such variable; did you mean keyops_keys?" in text
 
 
-@pytest.mark.system
 def test_internal_names_and_an_empty_policy_file_are_refused(tmp_path: Path) -> None:
     (tmp_path / "policy.yml").write_text("# nothing yet\n")
     key = {"key": f"{tmp_path}/a.key", "usage": "signature", "algorithm": "ec-p256"}
@@ -163,7 +159,6 @@ def test_a_value_that_was_cut_at_a_space_fails_the_run(tmp_path: Path, value: st
     assert ("was cut" in text) is is_cut and "broke" not in text
 
 
-@pytest.mark.system
 @pytest.mark.full
 def test_the_error_says_that_a_slice_lacks_the_cas_host(tmp_path):
     issuer = {"authority": {"host": "ca1", "key": f"{tmp_path}/ca.key", "certificate": f"{tmp_path}/ca.pem"}}

@@ -19,9 +19,6 @@ import pytest
 import yaml
 from plays import story
 
-pytestmark = pytest.mark.system
-
-
 CHECKOUT = Path(__file__).resolve().parents[3]
 WITHOUT_LIMIT = "Run the playbook without --limit"
 

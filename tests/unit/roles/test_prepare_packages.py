@@ -21,9 +21,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base import supp
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import MissingLibrary
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.post_quantum import MINIMUM_VERSION
 
-pytestmark = pytest.mark.system
-
-
 CHECKOUT = Path(__file__).resolve().parents[3]
 MANAGER = """
 import json

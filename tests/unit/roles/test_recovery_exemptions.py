@@ -15,8 +15,6 @@ from plays import story
 from ansible_collections.keyops.lifecycle.tests.unit.roles.test_adopt import write_inventory
 from ansible_collections.keyops.lifecycle.tests.unit.roles.test_audit_folder import run
 
-pytestmark = pytest.mark.system
-
 
 def lose_key(directory: Path, policy: object) -> Path:
     """Archive and remove a key of the host mail1, and return the path of an inventory with this policy."""

@@ -9,8 +9,6 @@ import os
 import subprocess
 from pathlib import Path
 
-import pytest
-
 PROBE = """
 from ansible.plugins.action import ActionBase
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import rotation_listeners
@@ -32,7 +30,6 @@ PLAYS = {
 }
 
 
-@pytest.mark.system
 def test_only_listeners_of_the_user_count(tmp_path: Path) -> None:
     plays = [{"name": name, "hosts": "all", "gather_facts": False, **play} for name, play in PLAYS.items()]
     files = {

@@ -124,7 +124,6 @@ def test_hosts_with_the_same_groups_share_one_read(project, monkeypatch):
     assert len(reads) == 1
 
 
-@pytest.mark.system
 @pytest.mark.parametrize(
     ("options", "status", "text"),
     [

@@ -142,7 +142,6 @@ def test_repeated_sigterms_end_all_processes_and_keep_the_status(job: ForkingJob
     assert_reported(job, "interrupted", INTERRUPTED)
 
 
-@pytest.mark.system
 def test_the_time_limit_ends_all_processes(job: ForkingJob) -> None:
     assert job.begin(timeout=5).wait() == TIMED_OUT
     assert all(process.has_exited() for process in job.processes)
@@ -150,7 +149,6 @@ def test_the_time_limit_ends_all_processes(job: ForkingJob) -> None:
 
 
 @pytest.mark.needs("root")
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize(("reason", "status"), [("interrupted", INTERRUPTED), ("timeout", TIMED_OUT)])
 def test_a_step_of_another_user_changes_no_status(job: ForkingJob, reason: str, status: int) -> None:
     runner = job.begin(timeout=5 if status == TIMED_OUT else 600, may_kill_others=False)
@@ -188,7 +186,6 @@ def test_only_the_playbook_keeps_the_lock_of_a_killed_runner(job: ForkingJob) ->
     assert not worker.has_exited()
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("is_runner_killed", [True, False])
 def test_a_skip_after_the_limit_of_the_previous_run_fails(job: ForkingJob, is_runner_killed: bool) -> None:
     (job.folder / "state/job/expiry.json").write_text('{"web": {"/a": 5}}')

@@ -32,7 +32,6 @@ MALFORMED = [
 ]
 
 
-@pytest.mark.system(except_first=3)
 @pytest.mark.parametrize("numbers", MALFORMED, ids=lambda numbers: numbers[:40])
 def test_malformed_numbers_count_as_none(tmp_path: Path, numbers: str) -> None:
     place = ScheduledJob(tmp_path, numbers)

@@ -19,9 +19,6 @@ from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils._state
     ScriptedServer,
 )
 
-pytestmark = pytest.mark.system
-
-
 DAY = 86400
 ENDS_SOON = 77
 

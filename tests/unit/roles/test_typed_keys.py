@@ -11,7 +11,6 @@ import subprocess
 import sys
 from pathlib import Path
 
-import pytest
 from faults.outside import inspect_vault
 from plays import story
 
@@ -42,7 +41,6 @@ def provision(folder: Path, **variables: object) -> tuple[int, str]:
     return done.returncode, " ".join((done.stdout + done.stderr).split())
 
 
-@pytest.mark.system
 def test_what_is_meant_is_made_and_archived(tmp_path: Path) -> None:
     typed = {
         "mail": {"usage": "key-transport", "algorithm": "RSA-2048"},

@@ -18,8 +18,6 @@ import yaml
 from ansible.parsing.vault import VaultLib, VaultSecret
 from plays import story
 
-pytestmark = pytest.mark.system
-
 CHECKOUT = Path(__file__).resolve().parents[3]
 #: A file in group_vars, its text, the replacement, and a part of the message.
 MISTAKES = [

@@ -19,7 +19,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats imp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import acme_steps, renewal_information
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.acme_issuer import AcmeIssuer
 
-pytestmark = pytest.mark.system
 #: The first certificate lasts 90 days. It is due after 60 and overdue after 75.
 DUE = 61
 OVERDUE = 76

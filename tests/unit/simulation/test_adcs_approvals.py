@@ -17,8 +17,6 @@ from simulation.player import playbooks
 from simulation.player.runs import Run
 from simulation.staff import accept_unrevocable
 
-pytestmark = pytest.mark.system
-
 
 @pytest.fixture(name="adcs")
 def _adcs(tmp_path):

@@ -131,7 +131,6 @@ def _fleet(simulation, monkeypatch):
     return Fleet(simulation)
 
 
-@pytest.mark.system
 def test_old_data_opens_after_a_rotation_and_the_loss_of_the_host(fleet):
     fleet.item.update(mode="0640", restart=["gateway"], key_owner="backups")
     assert not re.search(r"age1\w{58}", fleet.run("provision", check_mode=True).output)
@@ -164,7 +163,6 @@ def test_a_later_play_reads_the_recipients(fleet, tmp_path):
     assert ",".join(fleet.recipients) in fleet.run(str(tmp_path / "site"), path=str(fleet.path)).screen
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("index", [0, 1])
 def test_one_lost_identity_returns_to_its_position(fleet, index):
     secrets = fleet.adopt(2)
@@ -360,7 +358,6 @@ def test_a_shared_identity_is_not_split_unasked(fleet):
     fleet.fail("rotate", "which now has a new key", keyops_rotate_key_ids=key_ids)
 
 
-@pytest.mark.system
 @pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("rotations", [1, 2])
 def test_a_host_shares_again_after_recovering_the_successor(fleet, rotations):
@@ -382,7 +379,6 @@ def test_a_host_shares_again_after_recovering_the_successor(fleet, rotations):
     assert not fleet.run("rotate", keyops_rotate_key_ids=old_ids).changed
 
 
-@pytest.mark.system
 @pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("first", [POST_QUANTUM, PLUGIN], ids=["post-quantum", "plugin"])
 def test_an_unsupported_first_identity_hides_the_recipients_and_prevents_rotation(fleet, first):
@@ -398,7 +394,6 @@ def test_an_unsupported_first_identity_hides_the_recipients_and_prevents_rotatio
     assert "is now age1" in fleet.run("rotate", keyops_rotate_key_ids=fleet.key_ids).screen
 
 
-@pytest.mark.system
 @pytest.mark.full
 def test_nothing_is_added_above_an_unsupported_first_identity(fleet):
     secrets = fleet.adopt(2)
@@ -417,7 +412,6 @@ def test_nothing_is_added_above_an_unsupported_first_identity(fleet):
     assert not fleet.run("provision").changed
 
 
-@pytest.mark.system
 @pytest.mark.full
 def test_identities_below_an_unsupported_one_can_be_removed(fleet):
     secrets = fleet.adopt(2)
@@ -435,7 +429,6 @@ def test_identities_below_an_unsupported_one_can_be_removed(fleet):
     assert fleet.path.read_bytes().startswith(POST_QUANTUM) and not list_secrets(fleet.path)
 
 
-@pytest.mark.system
 @pytest.mark.full
 @pytest.mark.parametrize("count", [1, 2])
 def test_a_stolen_identity_below_an_unsupported_one_is_removed(fleet, count):
@@ -504,7 +497,6 @@ def prepare_generation(_fleet):
     return Run("provision"), 1
 
 
-@pytest.mark.system
 @pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("kind", ["kill", "second_run"])
 @pytest.mark.parametrize("prepare", [prepare_generation, prepare_rotation, prepare_retention, prepare_recovery])
@@ -590,7 +582,6 @@ def test_a_stolen_identity_is_recovered_outside_its_file(fleet):
     assert secret not in list_secrets(fleet.path)
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("playbook", ["apply", "archive"])
 def test_an_unsupported_identity_is_a_problem_and_the_others_are_archived(fleet, playbook):
     supported = tool("age-keygen")
@@ -606,7 +597,6 @@ def test_an_unsupported_identity_is_a_problem_and_the_others_are_archived(fleet,
     )
 
 
-@pytest.mark.system
 def test_a_file_that_age_refuses_is_a_problem(fleet):
     content = tool("age-keygen")
     fleet.write(codecs.BOM_UTF8 + content)

@@ -19,8 +19,6 @@ from simulation.player.runs import Run
 from ansible_collections.keyops.lifecycle.plugins.action import _apply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 
-pytestmark = pytest.mark.system
-
 
 @pytest.fixture(name="results")
 def _results(monkeypatch):
@@ -151,7 +149,6 @@ def test_a_move_to_a_new_ca_with_new_names_takes_one_order(site, ca_host):
     assert not site.succeed().changed
 
 
-@pytest.mark.system
 def test_regenerate_is_a_problem_and_replaces_no_key(site):
     before = site.read_files()
     site.www["regenerate"] = "always"

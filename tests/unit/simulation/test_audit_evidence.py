@@ -16,8 +16,6 @@ from simulation.player.runs import Run
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 
-pytestmark = pytest.mark.system
-
 
 class Site(NewFleet):
     """A CA's host and two nodes, with a vault."""

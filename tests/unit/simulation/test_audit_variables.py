@@ -13,8 +13,6 @@ import pytest
 from plays.counted_fleet import CountedFleet
 from simulation.player.runs import Run
 
-pytestmark = pytest.mark.system
-
 
 @pytest.fixture
 def fleet(tmp_path: Path) -> CountedFleet:

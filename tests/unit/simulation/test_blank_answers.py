@@ -10,8 +10,6 @@ import pytest
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
-pytestmark = pytest.mark.system
-
 OPTIONAL = {
     "request": "former_host request_destination expires_in letters_dir request_all",
     "recover": "former_host recover_keys recover_into letters_dir agent_files",

@@ -12,7 +12,7 @@ from issuers.other_verifiers import verify_with_gnutls, verify_with_java
 from key_files.post_quantum_files import compute_key_id
 from simulation.player.runs import Run
 
-pytestmark = [pytest.mark.system, pytest.mark.needs("gnutls-bin", "openjdk-17-jre-headless")]
+pytestmark = pytest.mark.needs("gnutls-bin", "openjdk-17-jre-headless")
 
 
 class Fleet(NewFleet):

@@ -17,7 +17,6 @@ from issuers.new_fleet import NewFleet, build_issuer, verifies
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import declared_cas, run_logins
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("names_host", [False, True], ids=["controller", "host"])
 @pytest.mark.parametrize("hosts", [("a", "a", "a"), ("c", "b", "a")], ids=["one host", "three hosts"])
 def test_one_run_certifies_root_intermediate_and_leaf(tmp_path, hosts, names_host):
@@ -41,7 +40,6 @@ def test_one_run_certifies_root_intermediate_and_leaf(tmp_path, hosts, names_hos
     assert "signed_certificates" not in again.output and "set_fact" not in again.output
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("host", ["ca1", None])
 def test_a_ca_host_outside_the_run_matters_only_until_the_ca_exists(tmp_path, host):
     fleet = NewFleet(tmp_path, "web1", "ca1")
@@ -74,7 +72,6 @@ def test_a_ca_host_outside_the_run_matters_only_until_the_ca_exists(tmp_path, ho
     assert verifies(leaf, root)
 
 
-@pytest.mark.system
 def test_a_failure_in_one_round_spares_the_later_rounds(tmp_path):
     fleet = NewFleet(tmp_path, "ca1")
     root = fleet.declare("ca1", "root", "ca", "self_signed")
@@ -89,7 +86,6 @@ def test_a_failure_in_one_round_spares_the_later_rounds(tmp_path):
     assert verifies(leaf, root)
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("host", [None, "web1"])
 def test_a_new_ca_replaces_a_self_signed_certificate_in_the_same_run(tmp_path, host):
     fleet = NewFleet(tmp_path, "web1")

@@ -13,8 +13,6 @@ from plays import problem_ends
 from plays.host_side import run_flow
 from plays.story import Machine, openssl
 
-pytestmark = pytest.mark.system
-
 
 @pytest.fixture(name="fleet")
 def _fleet(tmp_path, monkeypatch):

@@ -43,7 +43,6 @@ def show(simulation, succeeds=True):
     return outcome.screen
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("is_ca_on_controller", [True, False])
 def test_a_fleet_with_only_signing_keys_misses_its_rotations(simulation, is_ca_on_controller):
     world = simulation.world
@@ -78,7 +77,6 @@ def test_the_ca_is_due_when_rotations_warn_of_it(simulation):
     assert read_summary(simulation)["cas"][0]["state"] == "valid"
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("key_identifiers", ["", "subjectKeyIdentifier=hash\nauthorityKeyIdentifier=keyid:always"])
 def test_a_root_in_the_inventory_is_listed_once_and_is_not_due(simulation, tmp_path, key_identifiers):
     world = simulation.world
@@ -106,7 +104,6 @@ def test_a_certificate_that_was_recorded_without_its_optional_member_is_read(sim
     assert read_states(simulation) == {"api": "valid"}
 
 
-@pytest.mark.system
 def test_a_failed_renewal_is_not_reported_as_healthy(simulation):
     host = provision(simulation, "www", "mail")
     simulation.settle()
@@ -125,7 +122,6 @@ def test_a_failed_renewal_is_not_reported_as_healthy(simulation):
     assert read_states(simulation) == {"www": "valid", "mail": "valid"}
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("removed", [["restart"], ["restart", "certificate", "request"]])
 def test_a_key_is_not_unverified_once_its_item_names_no_service(simulation, removed):
     host = provision(simulation, "api", "mail")

@@ -22,8 +22,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.ent
     person_notes,
 )
 
-pytestmark = pytest.mark.system
-
 
 @pytest.fixture
 def fleet(tmp_path, simulation):

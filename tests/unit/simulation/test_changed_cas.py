@@ -73,7 +73,6 @@ def test_lineages_are_compared(installed, present, change):
     assert ca_lineages.compare(installed.split(), present.split()) is change
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("intermediates", [1, 2])
 def test_one_run_follows_a_new_issuer_key_and_certifies_no_key_twice(tmp_path, intermediates):
     site = Hierarchy(tmp_path, intermediates)

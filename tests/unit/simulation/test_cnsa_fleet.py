@@ -9,7 +9,6 @@ import os
 from pathlib import Path
 from unittest import mock
 
-import pytest
 from auditing.cbom_reader import Cbom
 from harness.ordinary_user import drop_unreadable_ssh_findings
 from issuers.declared_ca import declare_root_ca
@@ -55,7 +54,6 @@ def audit(world):
     return outcome, Cbom((directory / "cbom.json").read_text())
 
 
-@pytest.mark.system
 def test_no_finding_before_and_after_a_rotation(simulation):
     world = simulation.world
     provision_fleet(world)
@@ -95,7 +93,6 @@ def find_policy_violation(world, **variables):
     return finding
 
 
-@pytest.mark.system
 def test_the_requester_key_is_migrated_as_its_finding_says(simulation):
     world = simulation.world
     provision_fleet(world)

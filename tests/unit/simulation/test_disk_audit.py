@@ -18,7 +18,6 @@ STALE = [("KL045", "data.img")]
 RETENTION = {"extends": "cnsa-2.0", "usages": {"key_agreement": {"archive_retention": "1y"}}}
 
 
-@pytest.mark.system
 def test_a_damaged_slot_fails_the_audit_and_the_status_until_provision(disk_site):
     disk_site.add_host(clone_of=disk_site.image)
     assert disk_site.audit(succeeds=False) == [("KL046", "data.img")]
@@ -66,7 +65,6 @@ def test_a_volume_that_has_left_the_inventory_is_checked_until_it_is_retired(dis
     assert disk_site.read_states() == ["withdrawn"]
 
 
-@pytest.mark.system
 def test_a_volume_without_an_item_fails_a_run_once_it_needs_a_new_key(disk_site):
     disk_site.host.variables["keyops_disks"] = []
     assert "is not in keyops_disks" in disk_site.run("apply").screen
@@ -79,7 +77,6 @@ def test_a_volume_without_an_item_fails_a_run_once_it_needs_a_new_key(disk_site)
     problem_ends.check("undeclared-disk-needs-key", apply, "List it", lambda _: disks.append(disk_site.item))
 
 
-@pytest.mark.system
 def test_only_a_replaced_key_is_past_its_retention_and_no_other_rule_applies(disk_site):
     disk_site.run("rotate", rotate_key_ids=[disk_site.key_id])
     disk_site.world.clock.advance(days=2 * 365 + 30)

@@ -9,7 +9,6 @@ import os
 from pathlib import Path
 from unittest import mock
 
-import pytest
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_pem_private_key
 from luks import luks_images
 from simulation.player import playbooks
@@ -17,7 +16,6 @@ from simulation.player.runs import Run
 from simulation.player.templating import mark_templates
 
 
-@pytest.mark.system
 def test_an_undefined_credential_fails_only_a_disk_that_needs_it(simulation):
     world = simulation.world
     host = world.add_host("api")

@@ -23,8 +23,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import escrow_deposit
 
-pytestmark = pytest.mark.system
-
 
 def report_theft(site, succeeds=True, **variables):
     variables = variables or {"compromised_keys": [site.key_id]}

@@ -94,7 +94,6 @@ def _server(world):
     return server
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("playbook", ["provision", "archive"])
 def test_a_host_with_only_a_disk_gets_one_key(world, playbook):
     server = Server(world)
@@ -118,7 +117,6 @@ def test_a_host_with_only_a_disk_gets_one_key(world, playbook):
 
 
 @pytest.mark.full(except_first=2)
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("playbook", ["provision", "rotate"])
 @pytest.mark.parametrize("key_names", [("backup",), ("api",), ()])
 def test_a_repeated_run_calls_the_host_once(world, playbook, key_names):
@@ -158,7 +156,6 @@ def convert_key(server):
 
 
 @pytest.mark.full(except_first=2)
-@pytest.mark.system
 @pytest.mark.parametrize(
     ("invalidate", "problem", "slot_count"),
     [
@@ -183,7 +180,6 @@ def test_a_stale_key_is_noticed_and_replaced(server, invalidate, problem, slot_c
     assert len(luks_images.list_slots(server.image)) == slot_count
 
 
-@pytest.mark.system
 def test_damage_to_the_header_is_noticed(server):
     luks_images.overwrite(server.image, 0, 4096)
     damaged = server.image.read_bytes()
@@ -200,7 +196,6 @@ def test_damage_to_the_header_is_noticed(server):
     assert server.note.state == "stale"
 
 
-@pytest.mark.system
 def test_renewed_agents_need_no_new_disk_key(server):
     key_id = server.note.key_id
     del server.item["passphrase"]
@@ -228,7 +223,6 @@ def test_the_documented_reencryption_revokes_a_disk_key(server):
     assert luks_images.opens(server.image, server.read_key())
 
 
-@pytest.mark.system
 def test_an_absent_device_fails_the_run_until_it_is_retired(server):
     server.image.unlink()
 
@@ -242,7 +236,6 @@ def test_an_absent_device_fails_the_run_until_it_is_retired(server):
     assert server.note.state == "former"
 
 
-@pytest.mark.system
 def test_an_absent_volume_with_a_released_key_fails_the_run_until_it_is_attached(server):
     server.release()
     first = server.image.read_bytes()
@@ -279,7 +272,6 @@ def test_a_renamed_device_keeps_its_key(server):
     assert server.note.device == server.item["device"]
 
 
-@pytest.mark.system
 def test_a_clone_gets_its_own_key_and_keeps_the_inherited_slot(server):
     clone = Server(server.world)
     shutil.copy(server.image, clone.image)
@@ -307,7 +299,6 @@ def test_a_volume_without_an_item_is_still_checked(server, playbook, others):
     assert server.note.state == "stale"
 
 
-@pytest.mark.system
 def test_a_clone_on_the_same_host_needs_its_own_uuid(server):
     copy = shutil.copy(server.image, server.world.directory / "copy.img")
     server.host.variables["keyops_disks"].insert(0, {**server.item, "device": str(copy)})
@@ -316,7 +307,6 @@ def test_a_clone_on_the_same_host_needs_its_own_uuid(server):
     assert server.succeed().changed
 
 
-@pytest.mark.system
 def test_only_rotate_replaces_a_released_key_even_after_the_header_is_restored(server):
     old_key = server.read_key()
     backup = server.image.read_bytes()
@@ -332,7 +322,6 @@ def test_only_rotate_replaces_a_released_key_even_after_the_header_is_restored(s
     assert not server.succeed("rotate").changed
 
 
-@pytest.mark.system
 def test_another_owner_gets_another_key(server):
     old_key = server.read_key()
     assert server.succeed(keyops_key_owner="storage").changed
@@ -361,7 +350,6 @@ def test_a_forged_note_removes_no_passphrase(server):
 
 
 @pytest.mark.full(except_first=4)
-@pytest.mark.system(except_first=2)
 @pytest.mark.parametrize(
     ("options", "text"),
     [
@@ -384,7 +372,6 @@ def test_a_mistake_archives_nothing(world, options, text):
     assert not VaultContents(world.vault_path).records
 
 
-@pytest.mark.system
 def test_luks1_blocks_neither_keys_nor_other_disks(world):
     server = Server(world, "backup")
     old = shutil.copy(server.image, world.directory / "old.img")
@@ -419,7 +406,6 @@ def test_a_replacement_survives_a_fault_at_every_point(server, kind):
     assert number > 5
 
 
-@pytest.mark.system
 @pytest.mark.needs("cryptsetup-bin")
 def test_the_remedies_protect_a_spoiled_volume_and_its_clone():
     commands = history.parse("""
@@ -454,7 +440,6 @@ def test_a_keyslot_stays_until_a_rollback_is_accepted(server):
     assert luks_images.opens(server.image, server.read_key())
 
 
-@pytest.mark.system
 def test_no_key_is_enrolled_until_the_controller_can_add_the_layer(world):
     world.office.add_post_quantum_keys()
     server = Server(world)

@@ -156,7 +156,6 @@ def create_fleet(directory: Path, size: int) -> CountedFleet:
 
 
 @pytest.mark.full(except_first=1)
-@pytest.mark.system
 @pytest.mark.parametrize("scenario", ON_HOSTS)
 def test_one_more_host_costs_the_same_in_a_larger_fleet(tmp_path: Path, scenario: Scenario) -> None:
     costs = []
@@ -186,7 +185,6 @@ def measure_two_hosts(directory: Path, size: int, scenario: Scenario) -> tuple[C
 
 
 @pytest.mark.full
-@pytest.mark.system
 @pytest.mark.parametrize("scenario", [scenario for scenario in ON_HOSTS if scenario is not deliver])
 def test_hosts_outside_the_limit_cost_nothing(tmp_path: Path, scenario: Scenario) -> None:
     costs = []
@@ -200,7 +198,6 @@ def test_hosts_outside_the_limit_cost_nothing(tmp_path: Path, scenario: Scenario
 
 
 @pytest.mark.full
-@pytest.mark.system
 def test_removing_archived_keys_reads_each_further_host_once(tmp_path: Path) -> None:
     """Any host's recovery groups may report an agent as lost."""
     small, _outside = measure_two_hosts(tmp_path, 20, deliver)
@@ -209,7 +206,6 @@ def test_removing_archived_keys_reads_each_further_host_once(tmp_path: Path) -> 
     assert large.vault == pytest.approx(small.vault, abs=10)
 
 
-@pytest.mark.system
 def test_a_copy_of_an_unarchived_key_is_found_and_mistyped_names_are_refused(tmp_path: Path) -> None:
     fleet = create_fleet(tmp_path, 3)
     first, _other, last = provide(fleet, fleet.names, **UNARCHIVED)
@@ -228,7 +224,6 @@ def test_a_copy_of_an_unarchived_key_is_found_and_mistyped_names_are_refused(tmp
 
 
 @pytest.mark.full
-@pytest.mark.system
 @pytest.mark.parametrize(
     ("variable", "mistyped"), [("keyops_rotate_only", "/x.key"), ("keyops_rotate_key_ids", "0" * 64)]
 )
@@ -247,7 +242,6 @@ def test_refusing_a_mistyped_name_has_linear_cost(tmp_path: Path, variable: str,
 
 
 @pytest.mark.full
-@pytest.mark.system
 def test_the_next_run_compares_a_new_revocation_with_the_records(tmp_path: Path) -> None:
     fleet = create_fleet(tmp_path, 2)
     run = rotate_after_revocations(fleet, fleet.names)
@@ -292,7 +286,6 @@ def check_vault(_fleet, _hosts):
 
 
 @pytest.mark.full
-@pytest.mark.system
 @pytest.mark.parametrize("scenario", [status, audit, audit_and_fix, compromise, retire_host, check_vault])
 def test_a_playbook_for_the_whole_vault_has_linear_cost(tmp_path: Path, scenario: Scenario) -> None:
     costs = []
@@ -306,7 +299,6 @@ def test_a_playbook_for_the_whole_vault_has_linear_cost(tmp_path: Path, scenario
 
 
 @pytest.mark.full
-@pytest.mark.system
 @pytest.mark.parametrize("is_gone", [False, True])
 def test_retiring_one_more_host_reads_no_more_variables_in_a_larger_fleet(tmp_path: Path, is_gone: bool) -> None:
     """The vault's work is not compared, because the tasks of each retiring host read every host's notes."""
@@ -321,7 +313,6 @@ def test_retiring_one_more_host_reads_no_more_variables_in_a_larger_fleet(tmp_pa
     assert large.reads.total() <= 2 * small.reads.total()
 
 
-@pytest.mark.system
 def test_retiring_hosts_that_left_the_inventory_has_linear_cost(tmp_path: Path) -> None:
     costs = []
     for size in (2, 6):
@@ -341,7 +332,6 @@ def test_retiring_hosts_that_left_the_inventory_has_linear_cost(tmp_path: Path) 
 
 
 @pytest.mark.full(except_first=1)
-@pytest.mark.system
 @pytest.mark.parametrize("scenario", [status, audit])
 def test_a_host_outside_the_limit_is_read_once(tmp_path: Path, scenario: Scenario) -> None:
     fleet = create_fleet(tmp_path, 6)
@@ -353,7 +343,6 @@ def test_a_host_outside_the_limit_is_read_once(tmp_path: Path, scenario: Scenari
 
 
 @pytest.mark.full
-@pytest.mark.system
 def test_compromise_reads_a_host_outside_the_limit_a_few_times(tmp_path: Path) -> None:
     fleet = create_fleet(tmp_path, 6)
     run = compromise(fleet, fleet.names)
@@ -364,14 +353,12 @@ def test_compromise_reads_a_host_outside_the_limit_a_few_times(tmp_path: Path) -
 
 
 @pytest.mark.full
-@pytest.mark.system
 def test_the_reads_of_an_audited_host_are_limited(tmp_path: Path) -> None:
     fleet = create_fleet(tmp_path, 2)
     assert measure(fleet, audit(fleet, fleet.names)).reads["host1"] <= 11
 
 
 @pytest.mark.full
-@pytest.mark.system
 def test_agents_reads_each_host_once(tmp_path: Path) -> None:
     fleet = create_fleet(tmp_path, 4)
     provide(fleet, fleet.names[-1:])

@@ -29,8 +29,6 @@ RECOVERY = {"keyops_host": "host1", "keyops_reason": "a test"}
 #: It would add a variable and widen the limit if a command took it as it is.
 FORGED_PLAYBOOK = "forged.yml -e forged=1 --limit all"
 
-pytestmark = pytest.mark.system
-
 
 class Site:
     """One host with an encrypted, archived key, whose description is forged anew before each run."""

@@ -26,8 +26,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import CrlContext
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 
-pytestmark = pytest.mark.system
-
 
 class Site:
     """A root on ca1, and a service's key on web1."""

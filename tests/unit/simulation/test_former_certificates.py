@@ -17,8 +17,6 @@ from simulation.clock import Clock
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 
-pytestmark = pytest.mark.system
-
 ADVICE = "certificates of vanished keys are still valid"
 
 

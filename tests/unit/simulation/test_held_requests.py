@@ -21,8 +21,6 @@ from simulation.player.runs import Run
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import bans
 
-pytestmark = pytest.mark.system
-
 
 class Site(NewFleet):
     """web1 has one TLS key, whose CA queues its requests. The certificates last 20 days."""

@@ -15,8 +15,6 @@ from simulation.remedies import HANDLERS
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.provisioning import issuer_upkeep
 
-pytestmark = pytest.mark.system
-
 
 def test_a_seed_and_its_commands_both_reproduce_a_history():
     first = history.draw("any seed", 5)

@@ -7,13 +7,10 @@
 from dataclasses import replace
 from pathlib import Path
 
-import pytest
 from simulation.player import modules
 from simulation.player.runs import Run
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.step_deadlines import ServiceOverdue
-
-pytestmark = pytest.mark.system
 
 
 def hang_in_rotation(simulation, name, service):

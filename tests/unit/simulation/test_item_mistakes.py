@@ -10,8 +10,6 @@ import pytest
 from simulation.player import modules, playbooks
 from simulation.player.runs import Run
 
-pytestmark = pytest.mark.system
-
 POLICY = {"extends": "default", "name": "example.com"}
 #: Each invalid item, with the part of the error that is about it.
 MISTAKES = [

@@ -10,15 +10,12 @@ from collections import Counter
 from pathlib import Path
 from unittest import mock
 
-import pytest
 from issuers.new_fleet import NewFleet
 from simulation import speedups
 from simulation.player.runs import Run
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _module
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import directory_certificates
-
-pytestmark = pytest.mark.system
 
 
 def apply(fleet: NewFleet) -> None:

@@ -13,8 +13,6 @@ from simulation.player.runs import Run
 from simulation.remedies import registry
 from simulation.remedies.registry import follow
 
-pytestmark = pytest.mark.system
-
 
 def succeed(simulation, playbook, **variables):
     outcome = simulation.run(Run(playbook, variables))

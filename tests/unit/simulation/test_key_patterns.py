@@ -66,7 +66,6 @@ def test_a_missing_directory_fails_only_archive(app):
     assert "host(s) had nothing to archive" in app.run("archive").screen
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("playbook", ["archive", "apply"])
 def test_a_link_fails_the_run_until_an_item_has_its_key(app, playbook):
     (app.directory / "enc-current.pem").symlink_to(app.write("enc-01.pem"))
@@ -190,7 +189,6 @@ def test_too_many_matches_are_refused_unread(app, monkeypatch):
     assert "has matched" not in outcome.screen
 
 
-@pytest.mark.system
 def test_a_night_without_new_keys_reads_each_match_a_fixed_number_of_times(app, monkeypatch):
     opened = []
     open_file = os.open
@@ -227,7 +225,6 @@ def test_invalid_patterns_are_refused(app, options, message):
     assert message in app.run("archive", succeeds=False).output
 
 
-@pytest.mark.system
 def test_a_pruned_match_is_quiet_and_is_recovered_by_its_path(app):
     app.item.update(passphrase=PASSPHRASE, mode="0640")
     old, new = (app.write(f"enc-0{month}.pem", passphrase=PASSPHRASE.encode()) for month in (1, 2))
@@ -247,7 +244,6 @@ def test_a_pruned_match_is_quiet_and_is_recovered_by_its_path(app):
     assert "2 archived key(s) are no longer on the host" in app.run("archive").screen
 
 
-@pytest.mark.system
 def test_a_lost_directory_is_requested_without_paths(app):
     keys = {path: read_key(path) for path in (app.write("enc-01.pem"), app.write("enc-02.pem"))}
     app.run("archive")
@@ -256,7 +252,6 @@ def test_a_lost_directory_is_requested_without_paths(app):
     assert {path: read_key(path) for path in keys} == keys
 
 
-@pytest.mark.system
 def test_no_playbook_changes_a_match(app):
     app.write("enc-01.pem")
     files = app.read_files()
@@ -267,7 +262,6 @@ def test_no_playbook_changes_a_match(app):
     assert app.read_files() == files
 
 
-@pytest.mark.system
 def test_retire_host_treats_a_match_as_an_archived_key(app):
     app.write("enc-01.pem")
     app.run("archive")
@@ -276,7 +270,6 @@ def test_retire_host_treats_a_match_as_an_archived_key(app):
     assert app.list_archived() == ["enc-01.pem"]
 
 
-@pytest.mark.system
 def test_compromise_asks_the_application_to_replace_a_match(app):
     path = app.write("enc-01.pem")
     app.run("archive")
@@ -342,7 +335,6 @@ def test_a_certificate_on_either_level_refuses_and_registers_a_match(app, certif
     assert app.list_archived() == ["enc-good.pem"]
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("removed", ["key-01", ""], ids=["subdirectory", "directory"])
 def test_recovery_recreates_the_directories_of_a_match(app, removed):
     app.item.update(match="key-*/enc.pem", mode="0640")
@@ -369,7 +361,6 @@ def test_an_invalid_name_is_named_and_stops_no_other_key(app, name, shown):
     assert app.list_archived() == ["enc-good.pem"]
 
 
-@pytest.mark.system
 def test_a_path_that_no_request_can_name_is_archived_and_stops_no_recovery(app):
     good = app.write("enc-good.pem")
     app.write("enc-a\tb.pem")

@@ -16,9 +16,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors impo
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive import short_ids
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.memory_vault import MemoryVault
 
-pytestmark = pytest.mark.system
-
-
 REQUEST = {"keyops_host": "host1", "keyops_reason": "a test"}
 
 

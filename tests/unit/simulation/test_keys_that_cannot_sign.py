@@ -24,7 +24,6 @@ def read_certified_key_id(item):
     return key_id_of_public_key(certificate.public_key())
 
 
-@pytest.mark.system
 @pytest.mark.parametrize(("algorithm", "is_ca_on_controller"), [("ml-kem-768", False), ("x448", True)])
 def test_rotation_compromise_and_renewal(simulation, algorithm, is_ca_on_controller):
     world = simulation.world

@@ -11,7 +11,6 @@ from faults.outside import key_id
 from issuers.new_fleet import NewFleet, build_issuer, verifies
 from simulation.player.runs import Run
 
-pytestmark = pytest.mark.system
 REFUSAL = "(certificate-outside-trusted-roots)"
 
 

@@ -12,8 +12,6 @@ from simulation.player.runs import Run
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.job_statistics import Statistics
 
-pytestmark = pytest.mark.system
-
 
 @pytest.mark.parametrize("playbook", ["apply", "archive", "provision", "rotate", "audit"])
 def test_a_lost_key_is_failed_and_not_pending(simulation, monkeypatch, playbook):

@@ -18,8 +18,6 @@ from simulation import services
 from simulation.player import playbooks
 from simulation.player.runs import Run, Site
 
-pytestmark = pytest.mark.system
-
 TLS_PAGE = "docs/how-to/tls.md"
 CA_PAGE = "docs/how-to/run-a-ca.md"
 CHANGE_PAGE = "docs/how-to/change-a-key.md"

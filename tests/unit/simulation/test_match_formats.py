@@ -74,7 +74,6 @@ def generate_identity() -> bytes:
     return age.encode_identity(key_file.load(pkcs8))
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("declared", ["first", "before the loss", "after the loss"])
 def test_restore_host_returns_a_matched_keystore_whenever_its_format_was_declared(app, pair, declared):
     path = write_keystore(app, "enc-1.p12", pair)
@@ -93,7 +92,6 @@ def test_restore_host_returns_a_matched_keystore_whenever_its_format_was_declare
     assert "no longer on the host" not in app.run("archive").screen
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("name", ["app.p12", "app.keystore"])
 def test_a_listed_keystore_that_is_its_own_certificate_returns_as_a_keystore(app, pair, name):
     path = write_keystore(app, name, pair)
@@ -108,7 +106,6 @@ def test_a_listed_keystore_that_is_its_own_certificate_returns_as_a_keystore(app
     app.run("archive")
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("was_archived", [False, True])
 def test_apply_names_the_item_that_archives_a_listed_keystore(app, pair, was_archived):
     path = write_keystore(app, "app.p12", pair)
@@ -128,7 +125,6 @@ def test_apply_names_the_item_that_archives_a_listed_keystore(app, pair, was_arc
     assert_is_keystore(path, pair, b"enc")
 
 
-@pytest.mark.system
 def test_apply_asks_for_the_certificate_of_a_keystore_that_signs(app, tmp_path):
     key_path, certificate_path = tmp_path / "signing.key", tmp_path / "signing.crt"
     story.create_key_and_certificate(key_path, certificate_path, "app", "EC:P-256", "digitalSignature")
@@ -143,7 +139,6 @@ def test_apply_asks_for_the_certificate_of_a_keystore_that_signs(app, tmp_path):
     app.run("apply")
 
 
-@pytest.mark.system
 def test_a_match_returns_in_der_with_its_passphrase(app, pair):
     path = write(app, "enc-1", pair[0].private_bytes(Encoding.DER, PrivateFormat.PKCS8, ENCRYPTION))
     app.item["passphrase"] = PASSPHRASE
@@ -156,7 +151,6 @@ def test_a_match_returns_in_der_with_its_passphrase(app, pair):
     assert key.public_key() == pair[0].public_key()
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("is_listed", [True, False])
 def test_sec1_in_der_returns_as_it_was(app, pair, is_listed):
     content = pair[0].private_bytes(Encoding.DER, PrivateFormat.TraditionalOpenSSL, NoEncryption())
@@ -175,7 +169,6 @@ def test_sec1_in_der_returns_as_it_was(app, pair, is_listed):
     app.run("archive")
 
 
-@pytest.mark.system
 def test_a_note_of_sec1_never_removes_the_items_passphrase(app, pair):
     path = write(app, "enc-1", pair[0].private_bytes(Encoding.DER, PrivateFormat.TraditionalOpenSSL, NoEncryption()))
     app.item["passphrase"] = PASSPHRASE
@@ -188,7 +181,6 @@ def test_a_note_of_sec1_never_removes_the_items_passphrase(app, pair):
     app.run("archive")
 
 
-@pytest.mark.system
 def test_a_legacy_keystore_needs_its_profile_and_returns_with_it(app, pair):
     builder = PrivateFormat.PKCS12.encryption_builder().hmac_hash(hashes.SHA1())
     encryption = builder.key_cert_algorithm(pkcs12.PBES.PBESv1SHA1And3KeyTripleDESCBC).build(PASSPHRASE.encode())
@@ -217,7 +209,6 @@ def test_a_listed_file_with_its_certificate_must_declare_it(app, pair):
     app.run("archive")
 
 
-@pytest.mark.system
 def test_an_age_identity_is_not_recovered_with_a_passphrase(app):
     write(app, "enc-1.txt", generate_identity())
     app.item["format"] = "age"
@@ -236,7 +227,6 @@ def test_an_age_identity_is_not_recovered_with_a_passphrase(app):
     assert key_file.is_encrypted(copy.read_bytes())
 
 
-@pytest.mark.system
 def test_a_match_returns_with_its_certificate(app, pair):
     certificate = pair[1].public_bytes(Encoding.PEM)
     path = write(app, "enc-1", pair[0].private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()) + certificate)
@@ -251,7 +241,6 @@ def test_a_match_returns_with_its_certificate(app, pair):
     assert certificate in path.read_bytes()
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("is_pruned", [True, False])
 def test_all_identities_of_a_matched_age_file_return_with_the_items_mode(app, is_pruned):
     identities = [generate_identity().splitlines()[-1] for _number in range(3)]
@@ -271,7 +260,6 @@ def test_all_identities_of_a_matched_age_file_return_with_the_items_mode(app, is
     assert "no longer on the host" not in app.run("archive").screen
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("has_format", [True, False])
 def test_a_key_ends_with_its_host_only_if_its_keystore_is_its_home(app, pair, has_format, monkeypatch):
     write_keystore(app, "enc-1.p12", pair)
@@ -294,7 +282,6 @@ def test_a_key_ends_with_its_host_only_if_its_keystore_is_its_home(app, pair, ha
     assert bool(classified[-1]["host1"].outliving) != has_format
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("declared_by", ["match", "format", "certificate"])
 def test_a_host_is_retired_after_its_keystore_is_moved_away(app, pair, declared_by, tmp_path):
     path = write_keystore(app, "enc-1.p12", pair)
@@ -312,7 +299,6 @@ def test_a_host_is_retired_after_its_keystore_is_moved_away(app, pair, declared_
     app.run("retire_host", **HOST, keyops_reason="a test")
 
 
-@pytest.mark.system
 def test_a_missing_keystore_that_is_its_own_certificate_is_lost_with_or_without_its_item(app, pair):
     path = write_keystore(app, "app.p12", pair)
     del app.item["match"]
@@ -364,7 +350,6 @@ def test_overwritten_identities_of_a_match_are_no_finding(app):
     assert "KL031" not in app.run("audit").screen
 
 
-@pytest.mark.system
 def test_an_undeclared_format_is_a_problem_until_the_item_has_it(app, pair):
     write_keystore(app, "enc-1.p12", pair)
     problem_ends.check(
@@ -372,14 +357,12 @@ def test_an_undeclared_format_is_a_problem_until_the_item_has_it(app, pair):
     )
 
 
-@pytest.mark.system
 def test_another_alias_is_a_problem_until_it_is_removed(app, pair):
     write_keystore(app, "enc-1.p12", pair)
     app.item.update(format="pkcs12", alias="other")
     problem_ends.check("recovery-changes-alias", app.archive, "Remove alias", lambda _problem: app.item.pop("alias"))
 
 
-@pytest.mark.system
 def test_legacy_ciphers_are_a_problem_until_the_item_has_their_profile(app, pair):
     builder = PrivateFormat.PKCS12.encryption_builder().key_cert_algorithm(pkcs12.PBES.PBESv1SHA1And3KeyTripleDESCBC)
     legacy = builder.hmac_hash(hashes.SHA1()).build(PASSPHRASE.encode())
@@ -390,7 +373,6 @@ def test_legacy_ciphers_are_a_problem_until_the_item_has_their_profile(app, pair
     )
 
 
-@pytest.mark.system
 def test_a_passphrase_for_unencrypted_der_is_a_problem_until_it_is_removed(app, pair):
     write(app, "enc-1", pair[0].private_bytes(Encoding.DER, PrivateFormat.PKCS8, NoEncryption()))
     app.item["passphrase"] = PASSPHRASE

@@ -18,8 +18,6 @@ from simulation.ledger import Told
 from simulation.player import playbooks
 from simulation.player.runs import Outcome
 
-pytestmark = pytest.mark.system
-
 HISTORY = """
 fleet
 add_key host=host1 item=backup provision=yes

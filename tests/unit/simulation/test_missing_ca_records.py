@@ -16,7 +16,6 @@ from simulation.player.runs import Run
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize(
     ("ca_host", "crl_url"),
     [("ca1", "http://pki.example.com/ca.crl"), (None, "http://pki.example.com/ca.crl"), ("ca1", False)],
@@ -46,7 +45,6 @@ def test_missing_records_fail_the_run_until_they_are_restored(tmp_path, ca_host,
         assert rotate({}).succeeded
 
 
-@pytest.mark.system
 def test_a_job_that_starts_the_records_anew_fails_until_they_persist(tmp_path, monkeypatch):
     fleet = NewFleet(tmp_path, "web1", "ca1")
     root = fleet.declare("ca1", "root", "ca", "self_signed")

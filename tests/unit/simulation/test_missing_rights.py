@@ -41,7 +41,6 @@ def list_unnoticed_stanzas(world, run, duty):
     return [stanza for stanza, outcome in outcomes.items() if not has_failed_with_remedy(outcome)]
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("report", REPORTS, ids=lambda report: report.playbook)
 def test_a_report_fails_without_a_right_that_it_uses(simulation, report):
     provision(simulation.world)
@@ -50,7 +49,6 @@ def test_a_report_fails_without_a_right_that_it_uses(simulation, report):
     assert list_unnoticed_stanzas(simulation.world, run, report.duty) == []
 
 
-@pytest.mark.system
 def test_a_deposit_fails_without_a_right_that_it_uses(simulation):
     world = simulation.world
     world.office.enrol_escrow_agents(False)

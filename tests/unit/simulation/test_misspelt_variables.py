@@ -16,8 +16,6 @@ from simulation.player import playbooks
 from simulation.player.runs import Outcome, Run
 from simulation.player.templating import mark_templates
 
-pytestmark = pytest.mark.system
-
 
 @pytest.fixture
 def fleet(tmp_path: Path) -> CountedFleet:

@@ -50,7 +50,6 @@ def test_a_moved_root_is_lost(simulation, first):
     assert [remedy["action"] for remedy in outcome.remedies] == ["restore_file", "set_option"]
 
 
-@pytest.mark.system
 def test_a_moved_root_stays_lost_until_its_files_follow(simulation, first):
     key_id = read_key_id(simulation, first)
     second = move_item(simulation, first)
@@ -68,7 +67,6 @@ def test_a_moved_root_stays_lost_until_its_files_follow(simulation, first):
     assert simulation.run(Run("provision")).succeeded
 
 
-@pytest.mark.system
 def test_lost_replace_starts_another_root(simulation, first):
     key_id = read_key_id(simulation, first)
     second = move_item(simulation, first)
@@ -81,7 +79,6 @@ def test_lost_replace_starts_another_root(simulation, first):
     assert simulation.run(Run("provision")).succeeded
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("is_rotated", [False, True])
 def test_declared_roots_share_a_name(simulation, first, is_rotated):
     if is_rotated:
@@ -90,7 +87,6 @@ def test_declared_roots_share_a_name(simulation, first, is_rotated):
     assert simulation.run(Run("provision", limit=second.name)).succeeded
 
 
-@pytest.mark.system
 def test_a_root_with_its_key_id_in_its_name_is_lost(simulation):
     first = simulation.world.add_host(ROOT_KEY)
     first.items[ROOT_KEY]["names"] = ["Lab Root {key_id}"]
@@ -100,20 +96,17 @@ def test_a_root_with_its_key_id_in_its_name_is_lost(simulation):
     assert_lost(simulation, second)
 
 
-@pytest.mark.system
 def test_a_root_of_another_name_is_generated(simulation, first):
     move_item(simulation, first).items[ROOT_KEY]["names"] = ["Second Root"]
     assert simulation.run(Run("provision")).succeeded
 
 
-@pytest.mark.system
 def test_the_latest_key_of_a_rotated_root_is_lost(simulation, first):
     assert simulation.run(Run("rotate", {"keyops_rotate_key_ids": [read_key_id(simulation, first)]})).succeeded
     key_id = read_key_id(simulation, first)
     assert key_id[:16] in assert_lost(simulation, move_item(simulation, first)).message
 
 
-@pytest.mark.system
 def test_a_banned_root_is_not_missed(simulation, first):
     variables = {"keyops_compromised_keys": [read_key_id(simulation, first)], "keyops_reason": "copied"}
     second = move_item(simulation, first)
@@ -121,26 +114,22 @@ def test_a_banned_root_is_not_missed(simulation, first):
     assert simulation.run(Run("provision", limit=second.name)).succeeded
 
 
-@pytest.mark.system
 def test_a_root_is_lost_at_another_path_of_its_host(simulation, first):
     first.items[ROOT_KEY].update(key=str(first.keys_dir / "new.key"), certificate=str(first.keys_dir / "new.pem"))
     assert_lost(simulation, first)
 
 
-@pytest.mark.system
 def test_the_root_of_a_host_outside_the_inventory_is_lost(simulation, first):
     simulation.world.hosts.remove(first)
     assert_lost(simulation, simulation.world.add_host(ROOT_KEY))
 
 
-@pytest.mark.system
 def test_the_root_of_a_retired_host_is_lost_although_its_item_remains(simulation, first):
     assert simulation.run(Run("retire_host", {"keyops_host": first.name, "keyops_reason": "old"})).succeeded
     simulation.world.hosts.append(first)
     assert_lost(simulation, simulation.world.add_host(ROOT_KEY))
 
 
-@pytest.mark.system
 def test_a_root_is_not_generated_on_a_token(simulation, first):
     prerequisites.require("softhsm2")
     second = move_item(simulation, first)
@@ -150,7 +139,6 @@ def test_a_root_is_not_generated_on_a_token(simulation, first):
     assert_lost(simulation, second)
 
 
-@pytest.mark.system
 def test_the_vault_is_searched_only_for_a_missing_root(simulation, first, monkeypatch):
     monkeypatch.delattr(known_roots, "list_current")
     second = move_item(simulation, first)

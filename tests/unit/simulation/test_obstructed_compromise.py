@@ -33,7 +33,6 @@ def read_key_id(item):
 
 
 @pytest.mark.full(except_first=2)
-@pytest.mark.system
 @pytest.mark.parametrize("origin", ["provision", "rotate", "rotation_dir"])
 @pytest.mark.parametrize("name", ["signing", "old-files"])
 def test_a_stolen_key_with_a_wrong_passphrase_is_left_to_do(simulation, name, origin):
@@ -59,7 +58,6 @@ def test_a_stolen_key_with_a_wrong_passphrase_is_left_to_do(simulation, name, or
 
 
 @pytest.mark.full(except_first=1)
-@pytest.mark.system
 @pytest.mark.parametrize("name", ["signing", "old-files", "shop"], ids=["signing", "decryption", "combined file"])
 def test_a_damaged_file_is_left_to_do_until_it_is_replaced(simulation, name):
     world = simulation.world
@@ -82,7 +80,6 @@ def test_a_damaged_file_is_left_to_do_until_it_is_replaced(simulation, name):
 
 
 @pytest.mark.full(except_first=1)
-@pytest.mark.system
 @pytest.mark.parametrize("name", ["signing", "old-files"])
 def test_an_unreadable_key_from_a_backup_is_not_reported_as_replaced(simulation, name):
     world = simulation.world
@@ -110,7 +107,6 @@ def test_an_unreadable_key_from_a_backup_is_not_reported_as_replaced(simulation,
     assert read_key_id(item) != stolen_id
 
 
-@pytest.mark.system
 def test_an_unreadable_key_is_left_to_do_although_the_vault_records_another_one_there(simulation):
     world = simulation.world
     stolen = world.add_host("old-files").items["old-files"]
@@ -125,7 +121,6 @@ def test_an_unreadable_key_is_left_to_do_although_the_vault_records_another_one_
     assert f"may use a stolen key, but cannot read {other['key']}" in outcome.screen
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("is_encrypted", [False, True])
 def test_an_archived_key_without_an_item_is_left_to_do_even_outside_the_audits_paths(simulation, is_encrypted):
     world = simulation.world
@@ -160,7 +155,6 @@ def archive_without_item(world, **options):
 
 
 @pytest.mark.full(except_first=1)
-@pytest.mark.system
 @pytest.mark.parametrize("options", [{"passphrase": services.PASSPHRASE}, {}], ids=["encrypted", "plain"])
 @pytest.mark.parametrize("is_directory", [True, False], ids=["directory", "file"])
 def test_a_link_does_not_hide_an_archived_key_without_an_item(simulation, is_directory, options):
@@ -174,7 +168,6 @@ def test_a_link_does_not_hide_an_archived_key_without_an_item(simulation, is_dir
     assert str(path if options else path.resolve()) in outcome.message
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("other_ids", [[], ["1" * 64]], ids=["alone", "with other work"])
 def test_later_plays_run_if_only_an_encrypted_file_without_an_item_is_left(simulation, other_ids):
     _path, stolen_id = archive_without_item(simulation.world, passphrase=services.PASSPHRASE)
@@ -185,7 +178,6 @@ def test_later_plays_run_if_only_an_encrypted_file_without_an_item_is_left(simul
     assert outcome.allows_later_plays == (not other_ids)
 
 
-@pytest.mark.system
 def test_an_encrypted_file_that_has_changed_since_its_archiving_keeps_the_incident_open(simulation):
     path, stolen_id = archive_without_item(simulation.world, passphrase=services.PASSPHRASE)
     later = datetime.datetime(2100, 1, 1, tzinfo=datetime.UTC).timestamp()
@@ -200,7 +192,6 @@ def test_an_encrypted_file_that_has_changed_since_its_archiving_keeps_the_incide
     assert str(path) in outcome.message
 
 
-@pytest.mark.system
 def test_the_former_directory_of_a_key_without_an_item_is_not_searched(simulation):
     path, stolen_id = archive_without_item(simulation.world)
     path.unlink()
@@ -212,7 +203,6 @@ def test_the_former_directory_of_a_key_without_an_item_is_not_searched(simulatio
     assert "has not found it there" in outcome.message and "reached a limit" not in outcome.message
 
 
-@pytest.mark.system
 def test_a_host_whose_search_reached_a_limit_is_not_called_unreachable(simulation):
     world = simulation.world
     host = world.add_host("signing", "other")
@@ -229,7 +219,6 @@ def test_a_host_whose_search_reached_a_limit_is_not_called_unreachable(simulatio
         assert "reachable" not in outcome.message
 
 
-@pytest.mark.system
 def test_a_deleted_key_without_an_item_is_left_to_do_until_it_is_declared_absent(simulation):
     world = simulation.world
     host = world.add_host("old-files", "other")
@@ -247,7 +236,6 @@ def test_a_deleted_key_without_an_item_is_left_to_do_until_it_is_declared_absent
     assert report_theft(world, stolen_id).succeeded
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("name", ["old-files", "signing"])
 def test_a_stolen_key_without_an_archive_stays_until_it_is_expendable(simulation, name):
     world = simulation.world
@@ -268,7 +256,6 @@ def test_a_stolen_key_without_an_archive_stays_until_it_is_expendable(simulation
 
 
 @pytest.mark.full(except_first=1)
-@pytest.mark.system
 @pytest.mark.parametrize("name", ["www", "mail"])
 def test_an_unreadable_copy_on_a_second_host_is_left_to_do(simulation, name):
     world = simulation.world
@@ -292,7 +279,6 @@ def test_an_unreadable_copy_on_a_second_host_is_left_to_do(simulation, name):
 
 
 @pytest.mark.full(except_first=1)
-@pytest.mark.system
 @pytest.mark.parametrize("has_rotation_dir", [False, True])
 @pytest.mark.parametrize("name", ["signing", "old-files"])
 def test_the_operators_certificate_of_a_discarded_successor_is_replaced(simulation, name, has_rotation_dir):

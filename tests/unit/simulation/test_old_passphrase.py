@@ -15,8 +15,6 @@ from simulation.runner import Manner
 from simulation.services import OTHER_PASSPHRASE, PASSPHRASE
 from simulation.steps.keys import restore_lost_keys
 
-pytestmark = pytest.mark.system
-
 CHANGING = ["apply", "provision", "rotate"]
 
 

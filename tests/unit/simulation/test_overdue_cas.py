@@ -11,7 +11,6 @@ from issuers.new_fleet import build_issuer
 from issuers.root_fleet import RootFleet
 from plays import problem_ends
 
-pytestmark = pytest.mark.system
 CEREMONY = "Bring its host and key online"
 
 

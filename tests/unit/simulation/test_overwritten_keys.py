@@ -21,7 +21,6 @@ from simulation.world import KEY_LAYOUTS
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
-pytestmark = pytest.mark.system
 CAUSE = "was overwritten by"
 
 

@@ -64,7 +64,6 @@ def test_a_new_person_gets_one_file_and_only_its_decryption_key_is_archived(staf
     assert (row["email"], row["files"]) == (person.addresses[0], list(map(str, staff_site.staff.list_waiting("files"))))
 
 
-@pytest.mark.system
 def test_waiting_files_stay_in_the_table_when_their_directory_is_named_through_a_link(staff_site, tmp_path):
     staff = staff_site.staff
     staff.hire()
@@ -80,7 +79,6 @@ def test_waiting_files_stay_in_the_table_when_their_directory_is_named_through_a
     assert [*row["files"], row["page"]] == [str(path) for path in (*link.glob("files/*"), *link.glob("pages/*"))]
 
 
-@pytest.mark.system
 def test_the_result_tells_what_a_run_waits_for_and_who_has_failed(staff_site):
     person = staff_site.supply()
     result = _succeed(staff_site, **staff_site.order(person, "lost_device")).artifacts["keyops_result"]
@@ -98,7 +96,6 @@ def test_the_result_tells_what_a_run_waits_for_and_who_has_failed(staff_site):
     assert [row["key"] for row in result["failed_keys"] if "stops deliveries" in row["remedy"]] == [None]
 
 
-@pytest.mark.system
 def test_the_profile_mobile_gives_each_key_a_file_and_a_departure_withdraws_all(staff_site):
     staff_site.staff.station.variables["keyops_people_profile"] = "mobile"
     person = staff_site.staff.hire()
@@ -181,7 +178,6 @@ def test_mail_domains_give_nobody_new_keys_and_stop_no_departure(staff_site):
     assert len(staff_site.list_parcels(person)) == 1
 
 
-@pytest.mark.system
 def test_the_main_address_is_first_in_the_certificates(staff_site):
     person = staff_site.staff.hire()
     person.set_addresses("zoe@example.com", "alias@example.com")
@@ -195,7 +191,6 @@ def test_the_main_address_is_first_in_the_certificates(staff_site):
         assert [name.value for name in names] == person.addresses
 
 
-@pytest.mark.system
 def test_certificates_are_published_once_the_file_is_taken(staff_site):
     person = staff_site.supply()
 
@@ -207,7 +202,6 @@ def test_certificates_are_published_once_the_file_is_taken(staff_site):
     assert len(staff_site.list_parcels(person)) == 1
 
 
-@pytest.mark.system
 @pytest.mark.parametrize(("days", "count"), [(25, 0), (65, 1), (400, 1)])
 def test_new_keys_are_delivered_when_a_certificate_is_due(staff_site, days, count):
     person = staff_site.supply()
@@ -220,7 +214,6 @@ def test_new_keys_are_delivered_when_a_certificate_is_due(staff_site, days, coun
     assert not staff_site.simulation.state.vault.has("requests/")
 
 
-@pytest.mark.system
 @pytest.mark.parametrize(("name", "address"), [("Uma Roth", None), (None, "roth@example.com")])
 def test_a_new_name_or_address_gets_new_keys_of_the_same_owner(staff_site, name, address):
     person = staff_site.supply()
@@ -249,7 +242,6 @@ def test_a_departure_revokes_the_keys_and_withdraws_the_file(staff_site):
     assert staff_site.list_names("files") == staff_site.list_names("pages") == []
 
 
-@pytest.mark.system
 def test_a_departure_ends_the_whole_history_and_a_return_brings_new_keys(staff_site):
     person = staff_site.supply()
     staff_site.clock.advance(days=65)
@@ -271,7 +263,6 @@ def test_a_departure_ends_the_whole_history_and_a_return_brings_new_keys(staff_s
     assert not any(map(staff_site.is_revoked, staff_site.list_keys(parcel)))
 
 
-@pytest.mark.system
 def test_a_resend_revokes_only_the_former_signing_certificate(staff_site):
     person = staff_site.supply()
 
@@ -282,7 +273,6 @@ def test_a_resend_revokes_only_the_former_signing_certificate(staff_site):
     assert not staff_site.simulation.state.vault.has("requests/")
 
 
-@pytest.mark.system
 @pytest.mark.parametrize(("kind", "is_lost"), [("new_device", False), ("lost_device", True)])
 def test_a_device_gets_new_keys_at_once_and_the_old_ones_after_a_quorum(staff_site, kind, is_lost):
     person = staff_site.supply()
@@ -306,7 +296,6 @@ def test_a_device_gets_new_keys_at_once_and_the_old_ones_after_a_quorum(staff_si
     assert not staff_site.take(person)
 
 
-@pytest.mark.system
 def test_an_address_that_passes_on_takes_no_key_with_it(staff_site):
     first = staff_site.supply()
     address = first.addresses[0]
@@ -326,7 +315,6 @@ def test_an_address_that_passes_on_takes_no_key_with_it(staff_site):
     assert all(foreign.keys.keys().isdisjoint(parcel.keys) for parcel in staff_site.list_parcels(second))
 
 
-@pytest.mark.system
 def test_a_rebuilt_station_issues_nothing_twice(staff_site):
     person = staff_site.supply()
     staff_site.staff.station.install()
@@ -337,7 +325,6 @@ def test_a_rebuilt_station_issues_nothing_twice(staff_site):
     assert len(staff_site.list_names("certificates")) == 2
 
 
-@pytest.mark.system
 def test_a_ban_withdraws_the_waiting_file_and_brings_another(staff_site):
     person = staff_site.staff.hire()
     _succeed(staff_site)
@@ -354,7 +341,6 @@ def test_a_ban_withdraws_the_waiting_file_and_brings_another(staff_site):
     assert len(new.keys) == 2
 
 
-@pytest.mark.system
 def test_the_unfinished_keys_of_a_vanished_row_leave_the_station(staff_site):
     staff_site.supply()
     person = staff_site.staff.hire()
@@ -368,7 +354,6 @@ def test_the_unfinished_keys_of_a_vanished_row_leave_the_station(staff_site):
     assert not staff_site.simulation.state.copies
 
 
-@pytest.mark.system
 def test_any_run_writes_a_history_whose_keys_are_recovered(staff_site, monkeypatch):
     person = staff_site.supply()
     order = staff_site.order(person, "new_device")
@@ -383,7 +368,6 @@ def test_any_run_writes_a_history_whose_keys_are_recovered(staff_site, monkeypat
     assert staff_site.list_parcels(person)[-1].is_history
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("has_nightly_run", [True, False])
 def test_keys_of_an_unlogged_recovery_are_removed_and_need_no_new_approval(staff_site, monkeypatch, has_nightly_run):
     person = staff_site.supply()
@@ -404,7 +388,6 @@ def test_keys_of_an_unlogged_recovery_are_removed_and_need_no_new_approval(staff
     assert staff_site.list_parcels(person)[-1].is_history
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("is_packed", [True, False])
 def test_a_departure_does_not_warn_of_the_keys_of_a_history(staff_site, monkeypatch, is_packed):
     person = staff_site.supply()
@@ -421,7 +404,6 @@ def test_a_departure_does_not_warn_of_the_keys_of_a_history(staff_site, monkeypa
     assert not staff_site.simulation.state.copies
 
 
-@pytest.mark.system
 def test_check_mode_predicts_no_change_while_a_history_waits_for_the_agents(staff_site):
     order = staff_site.order(staff_site.supply(), "new_device")
     _succeed(staff_site, **order)
@@ -433,7 +415,6 @@ def test_check_mode_predicts_no_change_while_a_history_waits_for_the_agents(staf
     assert _succeed(staff_site, Manner(is_previewed=True), **order).changed
 
 
-@pytest.mark.system
 def test_the_checks_notice_an_order_that_starts_again(staff_site, monkeypatch):
     order = staff_site.order(staff_site.supply(), "resend")
     _succeed(staff_site, **order)
@@ -443,7 +424,6 @@ def test_the_checks_notice_an_order_that_starts_again(staff_site, monkeypatch):
         staff_site.run(**order)
 
 
-@pytest.mark.system
 @pytest.mark.parametrize(("module", "function", "count"), [(packing, "pack", 1), (releases, "release", 2)])
 def test_a_delivery_that_is_finished_after_its_expiry_ends_in_valid_keys(
     staff_site, monkeypatch, module, function, count
@@ -488,7 +468,6 @@ def test_a_delivery_that_is_killed_at_any_point_ends_in_one_file():
     assert last > 20
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("check_mode", [False, True])
 def test_retiring_the_station_names_the_people_with_open_deliveries(staff_site, check_mode):
     served = staff_site.staff.hire()
@@ -507,7 +486,6 @@ def test_retiring_the_station_names_the_people_with_open_deliveries(staff_site, 
     assert "delete people/ in the state directory" in outcome.screen
 
 
-@pytest.mark.system
 @pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("keeps_name", [False, True])
 def test_the_agents_are_cautioned_if_a_row_has_become_another_person(staff_site, keeps_name):
@@ -522,7 +500,6 @@ def test_the_agents_are_cautioned_if_a_row_has_become_another_person(staff_site,
     assert ("certified for another name and address" in outcome.screen) != keeps_name
 
 
-@pytest.mark.system
 def test_the_agents_are_told_of_a_key_whose_address_has_passed_on(staff_site):
     person = staff_site.supply()
     address = person.addresses[0]
@@ -540,7 +517,6 @@ def test_the_agents_are_told_of_a_key_whose_address_has_passed_on(staff_site):
     assert caution in json.loads(base64.b64decode(json.loads(request)["payload"]))["reason"]
 
 
-@pytest.mark.system
 def test_a_corrected_address_withdraws_the_waiting_file(staff_site):
     person = staff_site.staff.hire("outsider@example.com")
     _succeed(staff_site)
@@ -553,7 +529,6 @@ def test_a_corrected_address_withdraws_the_waiting_file(staff_site):
     assert staff_site.take(person) == [corrected]
 
 
-@pytest.mark.system
 def test_an_added_device_gets_its_keys_and_nothing_is_revoked(staff_site):
     person = staff_site.supply()
     decrypting, _signing = staff_site.list_keys(*staff_site.list_parcels(person))
@@ -568,7 +543,6 @@ def test_an_added_device_gets_its_keys_and_nothing_is_revoked(staff_site):
     assert not staff_site.simulation.state.revoked
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("event", ["page taken", "about to expire"])
 def test_the_address_book_waits_for_the_page_of_a_renewal(staff_site, event):
     person = staff_site.supply()

@@ -39,7 +39,6 @@ def imitate(text):
     return builder.sign(pki.generate_key(), hashes.SHA256()).public_bytes(serialization.Encoding.DER)
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("origin", ["foreign CA", "colleague"])
 def test_noted_certificate_neither_enters_the_address_book_nor_removes_one(staff_site, origin):
     person = staff_site.supply()
@@ -60,7 +59,6 @@ def test_noted_certificate_neither_enters_the_address_book_nor_removes_one(staff
     assert read_book(staff_site) == book
 
 
-@pytest.mark.system
 def test_without_receipt_and_known_ca_a_certificate_is_left_out(staff_site, monkeypatch):
     staff_site.supply()
     staff_site.staff.station.install()
@@ -79,7 +77,6 @@ def test_without_receipt_and_known_ca_a_certificate_is_left_out(staff_site, monk
     assert len(read_book(staff_site)) == 2
 
 
-@pytest.mark.system
 def test_a_damaged_revocation_record_is_a_problem_for_the_address_book(staff_site):
     staff_site.supply()
     world = staff_site.simulation.world
@@ -94,7 +91,6 @@ def test_a_damaged_revocation_record_is_a_problem_for_the_address_book(staff_sit
     problem_ends.check("address-book-not-compared", run, "backup", lambda _problem: damaged.unlink())
 
 
-@pytest.mark.system
 def test_a_ca_on_a_host_vouches_for_the_address_book_of_a_rebuilt_station(staff_site):
     staff_site.simulation.world.is_ca_on_controller = False
     staff_site.supply()
@@ -124,7 +120,6 @@ def test_rebuilt_station_publishes_no_certificate_for_a_former_address(staff_sit
     assert not read_book(staff_site)
 
 
-@pytest.mark.system
 def test_nothing_is_written_after_a_note_in_a_newer_format(staff_site, monkeypatch):
     person = staff_site.supply()
     with connect(staff_site) as vault, monkeypatch.context() as patch:

@@ -16,8 +16,6 @@ from simulation.player.runs import Run
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import freezes, person_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
-pytestmark = pytest.mark.system
-
 PAST = datetime.date(2020, 1, 31)
 
 

@@ -23,8 +23,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.serv
 GROUP = 34
 LIMITS = {"nothing to do": 1.5, "one joiner": 1.5, "one leaver": 1.5, "one lost device": 1.5, "status": 9}
 
-pytestmark = pytest.mark.system
-
 
 class Station:
     def __init__(self, directory, server):

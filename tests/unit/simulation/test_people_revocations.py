@@ -27,8 +27,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.per
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
-pytestmark = pytest.mark.system
-
 PAST = datetime.date(2020, 1, 31)
 
 

@@ -27,7 +27,6 @@ def _set_urls(site, **urls):
     world.variables["keyops_issuer"] = {"authority": {**files, "days": 90, **urls}}
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("urls", [{"crl_url": URL}, {"crl_url": False}, {"ocsp_url": URL}])
 def test_no_key_is_generated_until_the_own_ca_names_a_source_or_declines(staff_site, urls):
     _set_urls(staff_site, ca_issuers_url=URL)
@@ -43,7 +42,6 @@ def test_no_key_is_generated_until_the_own_ca_names_a_source_or_declines(staff_s
     assert len(staff_site.staff.list_waiting("files")) == 1
 
 
-@pytest.mark.system
 def test_renewal_and_departure_go_on_while_a_joiner_waits(staff_site):
     stays, leaves = staff_site.supply(), staff_site.supply()
     _set_urls(staff_site)
@@ -60,7 +58,6 @@ def test_renewal_and_departure_go_on_while_a_joiner_waits(staff_site):
     assert len(x509.load_pem_x509_crl(crl.read_bytes())) == 2
 
 
-@pytest.mark.system
 def test_certificates_of_another_issuer_are_ordered_again_once_it_names_a_crl(staff_site):
     world = staff_site.simulation.world
     world.variables["keyops_issuer"] = task_issuer.write_task_files(world)

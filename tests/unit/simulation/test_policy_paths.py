@@ -13,8 +13,6 @@ from simulation.player import playbooks
 from simulation.player.runs import Run
 from simulation.steps import agents
 
-pytestmark = pytest.mark.system
-
 ENCRYPTED_CA = {"usages": {"certificate_signing": {"encrypted_file": "required"}}}
 CA_RULE = "usages.certificate_signing.encrypted_file"
 ON_TOKEN = {"usages": {"key_agreement": {"protection": ["token"]}, "key_transport": {"protection": ["token"]}}}

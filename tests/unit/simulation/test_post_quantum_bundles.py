@@ -9,9 +9,6 @@ from key_files.post_quantum_files import compute_key_id, create_ca, create_certi
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
-pytestmark = pytest.mark.system
-
-
 PASSWORD = "a password of tests"
 
 

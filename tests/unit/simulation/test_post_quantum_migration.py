@@ -12,8 +12,6 @@ from cryptography.hazmat.primitives.asymmetric import mldsa, mlkem
 from simulation.player.runs import Run
 from simulation.services import PASSPHRASE
 
-pytestmark = pytest.mark.system
-
 
 def run(simulation, *playbooks):
     for playbook in playbooks:

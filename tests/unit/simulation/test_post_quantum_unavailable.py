@@ -16,9 +16,6 @@ from simulation.player.runs import Run
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import post_quantum
 
-pytestmark = pytest.mark.system
-
-
 TOKEN = "pkcs11:token=anna;object=mail?module-path=/nonexistent/module.so"
 NOT_ON_TOKENS = "keys are not supported on PKCS#11 tokens and smart cards"
 

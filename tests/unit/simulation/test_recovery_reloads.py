@@ -17,8 +17,6 @@ from simulation.steps import agents
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age.installation import IdentityTargets
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files.installation import FileTargets
 
-pytestmark = pytest.mark.system
-
 HOST = {"keyops_host": "host1"}
 APPLY = Run("apply", {"keyops_apply_recover": True})
 RECOVER = Run("recover", HOST)

@@ -17,8 +17,6 @@ from simulation.player.runs import Run
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import location_notes
 
-pytestmark = pytest.mark.system
-
 
 class Site:
     """One host with an archived key."""

@@ -12,8 +12,6 @@ from plays.counted_fleet import CountedFleet
 from simulation.clock import Clock
 from simulation.player.runs import Run
 
-pytestmark = pytest.mark.system
-
 
 class Fleet(CountedFleet):
     """The host ``host0``, and a root on the host ``ca``."""

@@ -11,9 +11,6 @@ from harness import prerequisites
 from simulation import history
 from simulation.steps import STEPS
 
-pytestmark = pytest.mark.system
-
-
 DIRECTORY = Path(__file__).with_name("regressions")
 FILES = [
     *sorted(DIRECTORY.glob("*.txt")),

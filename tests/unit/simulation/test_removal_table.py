@@ -150,8 +150,6 @@ def list_cells():
             marks = [pytest.mark.needs("softhsm2")] if kind.endswith("_on_token") else []
             if operation not in ("retire", "rotate"):
                 marks.append(pytest.mark.full)
-            elif not kind.startswith("ca"):
-                marks.append(pytest.mark.system)
             yield pytest.param(kind, operation, result, marks=marks)
 
 
@@ -241,7 +239,6 @@ def test_banned_successor_of_a_ca_stays_until_the_printed_command_names_it(simul
     assert site.key_id in site.list_keys()
 
 
-@pytest.mark.system
 def test_retirement_destroys_each_generation_of_a_ca_only_through_its_own_item(simulation):
     site = HostWithKey(simulation, "ca")
     site.rotate()
@@ -258,7 +255,6 @@ def test_retirement_destroys_each_generation_of_a_ca_only_through_its_own_item(s
     assert not site.list_keys()
 
 
-@pytest.mark.system
 def test_old_key_of_a_ca_is_removed_by_name(simulation):
     site = HostWithKey(simulation, "ca")
     site.rotate()
@@ -271,7 +267,6 @@ def test_old_key_of_a_ca_is_removed_by_name(simulation):
     assert "is kept" not in site.run("rotate").screen
 
 
-@pytest.mark.system
 def test_rotate_names_the_key_of_a_ca_that_a_restored_directory_lacks(simulation, tmp_path):
     site = HostWithKey(simulation, "ca")
     backup = shutil.copytree(site.host.keys_dir, tmp_path / "backup")
@@ -283,7 +278,6 @@ def test_rotate_names_the_key_of_a_ca_that_a_restored_directory_lacks(simulation
     assert f"the key {lost_id[:16]}... is lost" in site.run("rotate").screen
 
 
-@pytest.mark.system
 def test_retirement_revokes_an_intermediate_only_with_its_key(simulation):
     site = HostWithKey(simulation, "signing")
     issuing = {"key": f"{site.host.keys_dir}/issuing.key", "purpose": "ca", "names": ["Issuing"]}
@@ -302,7 +296,6 @@ def test_retirement_revokes_an_intermediate_only_with_its_key(simulation):
     assert not site.list_keys()
 
 
-@pytest.mark.system
 @pytest.mark.needs("softhsm2")
 @pytest.mark.parametrize("check_mode", [True, False])
 def test_switch_that_would_destroy_a_ca_is_refused_before_a_successor_exists(simulation, check_mode):
@@ -316,7 +309,6 @@ def test_switch_that_would_destroy_a_ca_is_refused_before_a_successor_exists(sim
     site.run("rotate")
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("origin", ["another program", "a key in use"])
 def test_key_that_only_has_the_name_of_a_successor_is_not_discarded(simulation, origin):
     site = HostWithKey(simulation, "signing")
@@ -339,7 +331,6 @@ def test_key_that_only_has_the_name_of_a_successor_is_not_discarded(simulation, 
     assert not successor.exists()
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize(
     ("agents", "refusal"),
     [("replaced", "today's agents cannot recover it"), ("invalid", "today's agents are unknown"), ("the same", None)],

@@ -12,8 +12,6 @@ import pytest
 from issuers.new_fleet import NewFleet, build_issuer
 from simulation.player.runs import Run
 
-pytestmark = pytest.mark.system
-
 
 class Fleet(NewFleet):
     """A root and an intermediate on ca1, and a member. ``first`` is a copy of the member's first certificate."""

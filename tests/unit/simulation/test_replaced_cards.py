@@ -10,7 +10,7 @@ from simulation.hosts import TOKEN_TLS_KEY
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
-pytestmark = [pytest.mark.system, pytest.mark.needs("softhsm2")]
+pytestmark = pytest.mark.needs("softhsm2")
 
 
 def test_a_new_card_fails_until_the_former_signing_key_is_reported(simulation):

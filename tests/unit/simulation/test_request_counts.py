@@ -22,8 +22,6 @@ HOSTS = ("host0", "host1")
 #: Two revisions and their end, the sealed key, two shares, the register, freezes and the receipt's event.
 PER_PREDECESSOR = 9
 
-pytestmark = pytest.mark.system
-
 
 @pytest.fixture
 def fleet(tmp_path, monkeypatch):

@@ -6,11 +6,8 @@
 
 from pathlib import Path
 
-import pytest
 from simulation.player import playbooks
 from simulation.player.runs import Run
-
-pytestmark = pytest.mark.system
 
 
 def test_a_directory_for_agent_files_is_answered_with_the_letters_to_send(simulation, tmp_path):

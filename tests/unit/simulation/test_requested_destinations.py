@@ -15,8 +15,6 @@ from simulation.player.runs import Run
 from simulation.remedies.playbooks import read_variables
 from simulation.steps import agents
 
-pytestmark = pytest.mark.system
-
 HOST = {"keyops_host": "host1"}
 REQUEST = {**HOST, "keyops_reason": "a test"}
 

@@ -30,8 +30,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.his
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import host_retirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.incidents import retiring_survey
 
-pytestmark = pytest.mark.system
-
 STARTS = (
     starts.SHARED_KEY,
     starts.LOST_QUORUM,

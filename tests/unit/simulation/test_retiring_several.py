@@ -50,7 +50,6 @@ def fleet():
         yield Fleet(simulation)
 
 
-@pytest.mark.system
 def test_a_key_that_only_the_retiring_hosts_share_is_revoked_as_predicted(fleet):
     predicted = fleet.retire(check_mode=True)
     assert f"{fleet.serials['www']:x}" in predicted.screen and "Not revoked" not in predicted.screen
@@ -65,7 +64,6 @@ def test_a_key_that_only_the_retiring_hosts_share_is_revoked_as_predicted(fleet)
     assert repeated.succeeded and not repeated.changed
 
 
-@pytest.mark.system
 def test_a_host_that_fails_its_check_keeps_the_shared_certificate(fleet):
     fleet.second.is_reachable = False
     assert "other hosts have the key" in fleet.retire(check_mode=True).screen
@@ -77,7 +75,6 @@ def test_a_host_that_fails_its_check_keeps_the_shared_certificate(fleet):
     assert fleet.list_revoked() == ["smtp", "www"]
 
 
-@pytest.mark.system
 def test_a_mistake_changes_nothing_on_any_host(fleet):
     fleet.assert_refused(fleet.retire("host1, hots2"), "no host hots2")
     fleet.assert_refused(fleet.retire("host1,host*"), "no host host*")
@@ -90,13 +87,11 @@ def test_a_mistake_changes_nothing_on_any_host(fleet):
     fleet.assert_refused(fleet.retire(keyops_revoked_by_hand=by_hand), "has the serial number abc")
 
 
-@pytest.mark.system
 def test_a_serial_number_may_belong_to_any_of_the_hosts(fleet):
     assert fleet.retire(keyops_revoked_by_hand=[f"{serial:x}" for serial in fleet.serials.values()]).succeeded
     assert (fleet.list_retired(), fleet.list_revoked()) == (["host1", "host2"], [])
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("unlisted", [1, 2])
 def test_hosts_that_are_gone_are_retired_and_return_together(fleet, unlisted):
     fleet.world.add_host("api")  # the inventory must still have the issuer

@@ -13,8 +13,6 @@ from plays import problem_ends, story
 from simulation import pki
 from simulation.player.runs import Run
 
-pytestmark = pytest.mark.system
-
 
 class Site:
     """Two roots on ca1, and a key on web1 that the new one has certified."""

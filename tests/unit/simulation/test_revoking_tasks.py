@@ -22,8 +22,6 @@ from plays.local_play import CHECKOUT
 from simulation.player.runs import Run
 from simulation.steps import task_issuer
 
-pytestmark = pytest.mark.system
-
 
 class _Site:
     """Two hosts and a CA. The keys are on web1."""

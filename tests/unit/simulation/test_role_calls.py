@@ -14,7 +14,6 @@ from plays.counted_fleet import CountedFleet
 from simulation.player import project
 from simulation.player.runs import Outcome, Run
 
-pytestmark = pytest.mark.system
 ROLES = pytest.mark.parametrize("role", ["apply", "provision", "rotate"])
 
 

@@ -24,8 +24,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.ent
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
-pytestmark = pytest.mark.system
-
 
 class Jobs:
     """Runs each playbook with an empty state directory, as a CI job does, unless ``kept_state`` names one."""

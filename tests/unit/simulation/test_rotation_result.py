@@ -13,8 +13,6 @@ from simulation.player.runs import Run
 
 from ansible_collections.keyops.lifecycle.plugins.action import _rotate
 
-pytestmark = pytest.mark.system
-
 
 class Site(NewFleet):
     """web1 has a key below two intermediates, and a self-signed one. ``results`` are those of its last run."""

@@ -101,7 +101,6 @@ def restore_vault(office):
     assert office.read_key_id() == later_key_id
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("holder", [HOST, PERSON])
 @pytest.mark.parametrize("event", [let_crl_fall_due, replace_ca, rekey_ca, steal_ca, write_off_archive, restore_vault])
 def test_the_key_in_use_is_valid_and_recoverable_after_an_event(simulation, event, holder):

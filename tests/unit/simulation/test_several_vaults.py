@@ -11,13 +11,10 @@ import shutil
 from pathlib import Path
 from unittest import mock
 
-import pytest
 from faults import outside
 from plays import problem_ends
 from simulation.player import playbooks
 from simulation.player.runs import Run
-
-pytestmark = pytest.mark.system
 
 
 class Fleet:

@@ -103,7 +103,6 @@ def assert_decrypts(sender_view, receiver):
     assert subprocess.check_output(decrypt, input=message) == b"hello"
 
 
-@pytest.mark.system
 def test_the_remedy_leads_to_one_key_also_after_a_rotation(simulation):
     first = add_server(simulation)
     second = add_server(simulation)
@@ -126,7 +125,6 @@ def test_the_remedy_leads_to_one_key_also_after_a_rotation(simulation):
 
 
 @pytest.mark.full(except_first=2)
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("end", ["retired", "expired", "revoked", "reported", "removed", "readdressed"])
 def test_the_problem_of_separate_runs_ends(simulation, end):
     simulation.world.is_ca_on_controller = end != "retired"
@@ -170,7 +168,6 @@ def test_only_one_host_generates_the_key_of_an_address_and_the_other_recovers_it
     assert read_certificate(first) == read_certificate(second)
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("action", ["retire_if_gone", "set_option"])
 def test_a_key_is_replaced_once_its_unknown_sharer_is_settled(simulation, action):
     first, second = copy_key(simulation)
@@ -189,7 +186,6 @@ def test_a_key_is_replaced_once_its_unknown_sharer_is_settled(simulation, action
     assert pki.compute_key_id(read_certificate(first).public_key()) != key_id
 
 
-@pytest.mark.system
 def test_two_keys_for_an_address_pass_with_the_consent_of_both_hosts(simulation):
     first = add_server(simulation)
     second = add_server(simulation)
@@ -215,7 +211,6 @@ def test_signing_keys_may_differ(simulation):
 
 
 @pytest.mark.full(except_first=1)
-@pytest.mark.system
 @pytest.mark.parametrize("is_ca_on_controller", [True, False])
 def test_sharers_have_one_certificate_through_renewals(simulation, is_ca_on_controller):
     simulation.world.is_ca_on_controller = is_ca_on_controller
@@ -268,7 +263,6 @@ def test_the_only_host_of_a_key_gets_a_new_certificate(simulation):
 
 
 @pytest.mark.full(except_first=3)
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("flaw", ["expired", "revoked", "subject", "issuer", "signature", "damaged"])
 def test_an_unsuitable_certificate_is_not_taken(simulation, flaw):
     use_root_ca(simulation.world.authority)
@@ -315,7 +309,6 @@ def store_claim(simulation, der):
         vault.create({path[:-1] + "2": note})
 
 
-@pytest.mark.system
 def test_a_recovered_certificate_follows_a_change_of_the_ca(simulation):
     world = simulation.world
     first = add_server(simulation)
@@ -330,7 +323,6 @@ def test_a_recovered_certificate_follows_a_change_of_the_ca(simulation):
     assert read_certificate(first) == read_certificate(second) != previous
 
 
-@pytest.mark.system
 def test_a_split_address_is_a_problem_until_its_items_allow_it(simulation):
     first = add_server(simulation)
     run(simulation, "provision")

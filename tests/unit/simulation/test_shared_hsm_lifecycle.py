@@ -112,7 +112,6 @@ def start(simulation, name=TOKEN_TLS_KEY, days=0):
     return cluster, key_id
 
 
-@pytest.mark.system
 @BOTH_KEYS
 def test_hosts_get_one_key_and_replace_it_together(simulation, name):
     cluster, key_id = start(simulation, name, days=61)
@@ -129,7 +128,6 @@ def test_hosts_get_one_key_and_replace_it_together(simulation, name):
     assert "is stored in 2 locations" not in cluster.run("audit").output
 
 
-@pytest.mark.system
 def test_a_shared_key_waits_for_the_renewal_of_its_intermediate(simulation):
     simulation.world.add_mesh()
     cluster = Cluster(simulation)
@@ -143,7 +141,6 @@ def test_a_shared_key_waits_for_the_renewal_of_its_intermediate(simulation):
     assert [cluster.count_days_left(host) for host in cluster.hosts] == [89, 89]
 
 
-@pytest.mark.system
 @BOTH_KEYS
 def test_a_service_that_was_notified_before_another_host_switched_is_notified_again(simulation, name):
     cluster, key_id = start(simulation, name, days=61)
@@ -216,7 +213,6 @@ def test_interrupted_renewal_during_a_waiting_switch_is_completed(simulation, fa
     cluster.assert_replaced(key_id)
 
 
-@pytest.mark.system
 def test_no_host_switches_while_the_certificate_of_one_is_refused(simulation):
     simulation.world.add_mesh()
     cluster, key_id = start(simulation, days=61)
@@ -269,7 +265,6 @@ def test_host_that_is_not_due_joins_and_a_remote_ca_certifies(simulation):
     cluster.assert_replaced(key_id)
 
 
-@pytest.mark.system
 def test_undeclared_host_keeps_the_guard(simulation):
     cluster = Cluster(simulation)
     cluster.hosts[1].items[cluster.name]["shared_hsm"] = "another"
@@ -292,7 +287,6 @@ def test_host_that_stops_sharing_during_a_rotation_keeps_the_guard(simulation):
 
 
 @pytest.mark.full(except_first=1)
-@pytest.mark.system
 @pytest.mark.parametrize("is_reachable", [True, False])
 @BOTH_KEYS
 def test_compromise_does_not_wait_and_lists_every_host(simulation, name, is_reachable):
@@ -316,7 +310,6 @@ def test_compromise_does_not_wait_and_lists_every_host(simulation, name, is_reac
 
 
 @pytest.mark.full(except_first=1)
-@pytest.mark.system
 @pytest.mark.parametrize("how", ["absent", "retire_host"])
 @BOTH_KEYS
 def test_only_the_last_user_destroys_the_key(simulation, name, how):
@@ -347,7 +340,6 @@ def test_a_second_switch_is_left_to_the_next_run(simulation):
     assert cluster.read_keys() == {cluster.name: successor_id}
 
 
-@pytest.mark.system
 def test_a_mistyped_vault_does_not_make_a_host_the_last_user(simulation):
     cluster, key_id = start(simulation, TOKEN_TLS_KEY)
     cluster.hosts[0].items[cluster.name]["state"] = "absent"
@@ -361,7 +353,6 @@ def test_a_mistyped_vault_does_not_make_a_host_the_last_user(simulation):
 
 
 @pytest.mark.full(except_first=1)
-@pytest.mark.system
 @BOTH_KEYS
 def test_host_that_has_not_followed_yet_keeps_the_new_key(simulation, name):
     cluster, key_id = start(simulation, name)
@@ -430,7 +421,6 @@ def test_key_that_becomes_shared_gives_its_csr_to_the_new_host(simulation):
     assert cluster.read_served(cluster.hosts[1]) == key_id
 
 
-@pytest.mark.system
 def test_a_scheduled_job_switches_the_sharers_in_their_batch(simulation, tmp_path):
     cluster, key_id = start(simulation, days=61)
     assert cluster.play("rotate", **describe_scheduled_run(tmp_path / "history.json")).succeeded
@@ -504,7 +494,6 @@ def move_to_empty_token(host):
 
 
 @pytest.mark.full(except_first=1)
-@pytest.mark.system
 @pytest.mark.parametrize("is_new", [False, True])
 def test_host_that_does_not_find_the_shared_key_generates_none(simulation, is_new):
     cluster, key_id = start(simulation)
@@ -521,7 +510,6 @@ def test_host_that_does_not_find_the_shared_key_generates_none(simulation, is_ne
     assert read_key_id(host.items[cluster.name]["certificate"]) == key_id
 
 
-@pytest.mark.system
 def test_host_with_another_key_is_refused(simulation):
     cluster, key_id = start(simulation)
     host = cluster.add_host()
@@ -535,7 +523,6 @@ def test_host_with_another_key_is_refused(simulation):
         assert f"host1 has the key {key_id[:16]}" in message and "has another key" in message
 
 
-@pytest.mark.system
 @BOTH_KEYS
 def test_deleted_banned_key_is_not_lost_and_gets_one_new_key(simulation, name):
     cluster, key_id = start(simulation, name)
@@ -571,7 +558,6 @@ def test_replaced_hsm_gets_one_new_key_on_request(simulation):
     cluster.assert_replaced(key_id)
 
 
-@pytest.mark.system
 def test_former_user_that_still_declares_the_key_keeps_it(simulation):
     cluster, key_id = start(simulation)
     move_to_empty_token(cluster.hosts[1])
@@ -645,7 +631,6 @@ def test_host_that_is_not_provisioned_keeps_predecessor_and_successor(simulation
 
 
 @pytest.mark.full(except_first=1)
-@pytest.mark.system
 @pytest.mark.parametrize("end", ["retention", "compromise", "retire_host", "new agents"])
 def test_late_host_inherits_the_old_key(simulation, end):
     cluster, key_id = join_after_rotation(simulation)
@@ -742,7 +727,7 @@ def test_next_run_completes_a_rotation_that_was_killed_at_any_write_to_the_token
     assert step > 1
 
 
-@pytest.mark.parametrize("hsm", ["another", pytest.param("cluster", marks=pytest.mark.system)])
+@pytest.mark.parametrize("hsm", ["another", "cluster"])
 def test_compromised_host_has_the_key_of_another_only_if_both_declare_it(simulation, hsm):
     cluster = Cluster(simulation)
     cluster.hosts[1].items[cluster.name]["shared_hsm"] = hsm
@@ -758,7 +743,6 @@ def test_compromised_host_has_the_key_of_another_only_if_both_declare_it(simulat
         assert cluster.read_keys() == keys
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("is_kept", [True, False])
 def test_compromise_names_the_old_key_that_a_late_sharer_could_use(simulation, is_kept):
     cluster = Cluster(simulation, size=1)
@@ -779,7 +763,6 @@ def test_compromise_names_the_old_key_that_a_late_sharer_could_use(simulation, i
             assert "Left to do" in screen and "could use" not in screen
 
 
-@pytest.mark.system
 def test_uncertified_key_of_a_compromised_sharer_awaits_a_decision(simulation):
     cluster = Cluster(simulation)
     item = cluster.hosts[1].items[cluster.name]
@@ -844,7 +827,6 @@ def test_host_with_the_id_of_a_replaced_key_is_told_to_remove_it(simulation):
     cluster.run("provision")
 
 
-@pytest.mark.system
 def test_host_that_leaves_during_a_rotation_gives_up_the_successor_too(simulation):
     cluster, key_id = start(simulation, TOKEN_DECRYPTION_KEY)
     assert cluster.play("rotate", fault=Fault("token_kill", 9), keyops_rotate_key_ids=[key_id]).was_killed
@@ -860,7 +842,6 @@ def test_host_that_leaves_during_a_rotation_gives_up_the_successor_too(simulatio
     assert cluster.read_keys()[cluster.name] not in (key_id, new_id)
 
 
-@pytest.mark.system
 def test_a_slice_does_not_replace_the_key_of_a_host_in_another_slice(simulation):
     cluster = Cluster(simulation)
     key_id = cluster.provision()

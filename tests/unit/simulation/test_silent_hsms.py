@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens impor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import step_deadlines
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.report.host_progress import HostProgress
 
-pytestmark = [pytest.mark.needs("softhsm2"), pytest.mark.system]
+pytestmark = pytest.mark.needs("softhsm2")
 
 
 def play(world, playbook, **variables):

@@ -14,8 +14,6 @@ from issuers.new_fleet import build_issuer
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 
-pytestmark = pytest.mark.system
-
 UNKNOWN_WEB2 = "The inventory lacks web2"
 
 

@@ -34,7 +34,6 @@ def test_shared_keys_are_provisioned_on_both_hosts(simulation):
         assert _find_key(simulation, "host1", name) is _find_key(simulation, "host2", name)
 
 
-@pytest.mark.system
 def test_the_private_ca_has_certified_the_people(simulation):
     _prepare(simulation, starts.PEOPLE_WITH_PRIVATE_CA)
 
@@ -87,7 +86,6 @@ def test_the_old_backup_lacks_a_ban_and_the_archive_of_a_shared_key(simulation):
         assert simulation.state.vault.has(prefix) and not backup.has(prefix)
 
 
-@pytest.mark.system
 @pytest.mark.needs("softhsm2")
 def test_keys_on_a_token_are_certified_by_a_ca_on_another(simulation):
     _prepare(simulation, starts.TOKENS)
@@ -100,7 +98,6 @@ def test_keys_on_a_token_are_certified_by_a_ca_on_another(simulation):
     assert simulation.state.vault.can_open(decrypting.key_id, simulation.world.office.list_current())
 
 
-@pytest.mark.system
 @pytest.mark.needs("softhsm2")
 def test_both_hosts_serve_the_only_keys_of_a_shared_hsm(simulation):
     _prepare(simulation, starts.SHARED_HSM)
@@ -113,7 +110,6 @@ def test_both_hosts_serve_the_only_keys_of_a_shared_hsm(simulation):
             assert pki.compute_key_id(serving.read_served_chain(host, key.label)[0].public_key()) == key.key_id
 
 
-@pytest.mark.system
 def test_the_escrow_agency_can_decrypt_its_deposit(simulation):
     _prepare(simulation, starts.ESCROW)
 
@@ -189,7 +185,6 @@ def test_all_histories_can_have_one_start():
     assert set(map(starts.get_start, seeds)) == {starts.PEOPLE}
 
 
-@pytest.mark.system
 def test_a_seed_and_its_commands_both_reproduce_a_prepared_history():
     first = history.draw("any seed.1", 4)
     second = history.draw("any seed.1", 4)

@@ -317,7 +317,7 @@ def build(state: State, world: World) -> None:
 
 def list_cells() -> list:
     cells = itertools.product(STATES, EDITS)
-    return [pytest.param(*cell, marks=pytest.mark.system if cell in SAMPLE else pytest.mark.full) for cell in cells]
+    return [pytest.param(*cell, marks=() if cell in SAMPLE else pytest.mark.full) for cell in cells]
 
 
 @pytest.mark.parametrize(("state_name", "edit"), list_cells())

@@ -6,7 +6,6 @@
 
 from pathlib import Path
 
-import pytest
 import yaml
 from cryptography import x509
 from simulation import pki, services
@@ -16,8 +15,6 @@ from simulation.remedies import registry
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca.authority import CertificateAuthority
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-
-pytestmark = pytest.mark.system
 
 _PLACEHOLDER = x509.SubjectAlternativeName([x509.RFC822Name("$request.requestor_email$")])
 

@@ -20,8 +20,6 @@ from simulation.player.runs import Run
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 
-pytestmark = pytest.mark.system
-
 
 def play(world, playbook, **variables):
     with mock.patch.dict(os.environ, world.build_environment()):

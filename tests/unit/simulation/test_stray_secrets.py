@@ -47,7 +47,6 @@ def apply(fleet, **options):
     return fleet.play(Run("apply", {}, **options), **fleet.shared)
 
 
-@pytest.mark.system
 def test_only_the_key_with_that_secret_waits_until_it_is_moved(fleet, stray, tmp_path):
     refused = declare(fleet, "www", SECRET)
     other = declare(fleet, "api", "another long secret")
@@ -61,7 +60,6 @@ def test_only_the_key_with_that_secret_waits_until_it_is_moved(fleet, stray, tmp
     assert apply(fleet).succeeded and Path(refused["certificate"]).exists()
 
 
-@pytest.mark.system
 def test_an_existing_key_is_a_problem_and_its_certificate_is_renewed(fleet, clock, stray, tmp_path):
     item = declare(fleet, "www", SECRET)
     assert apply(fleet).succeeded

@@ -7,7 +7,7 @@
 import pytest
 from simulation import history
 
-pytestmark = [pytest.mark.system, pytest.mark.full]
+pytestmark = pytest.mark.full
 
 HISTORY = """
 fleet

@@ -13,7 +13,6 @@ from cryptography import x509
 from simulation.player import modules
 from simulation.player.runs import Run
 
-pytestmark = pytest.mark.system
 REMEDY = "Move nginx from reload to restart"
 
 

@@ -16,8 +16,6 @@ from plays.counted_fleet import CountedFleet
 from simulation.player.playbooks import _Player
 from simulation.player.runs import Run, describe_scheduled_run
 
-pytestmark = pytest.mark.system
-
 
 @pytest.fixture
 def fleet(tmp_path: Path) -> CountedFleet:

@@ -25,8 +25,6 @@ from simulation.runner import Manner
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import switch_notes
 
-pytestmark = pytest.mark.system
-
 WRONG_PIN = "not-the-pin"
 CKR_PIN_INCORRECT = 0xA0
 

@@ -11,8 +11,6 @@ from simulation.clock import Clock
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
-pytestmark = pytest.mark.system
-
 
 @pytest.fixture
 def simulation(tmp_path):

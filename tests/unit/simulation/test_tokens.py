@@ -74,7 +74,6 @@ def test_each_use_of_the_library_sees_only_its_own_token(token, tmp_path):
         assert labels - {""} == {current.label}
 
 
-@pytest.mark.system
 def test_without_softhsm_a_history_starts_from_scratch_and_names_it(monkeypatch):
     monkeypatch.setattr(prerequisites, "is_available", lambda name: name != "softhsm2")
     seed = f"any seed.{starts.CYCLE.index(starts.TOKENS)}"

@@ -20,8 +20,6 @@ from simulation.player.runs import Run
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca import crl_dates
 
-pytestmark = pytest.mark.system
-
 
 @pytest.fixture
 def fleet(tmp_path):

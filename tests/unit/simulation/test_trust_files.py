@@ -26,8 +26,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca import tr
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import ca_copies
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
-pytestmark = pytest.mark.system
-
 
 @pytest.fixture
 def fleet(tmp_path):

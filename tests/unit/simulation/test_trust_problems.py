@@ -14,8 +14,6 @@ from issuers.root_fleet import RootFleet
 from plays import problem_ends
 from plays.host_side import run_flow
 
-pytestmark = pytest.mark.system
-
 
 @pytest.fixture(name="fleet")
 def _fleet(tmp_path, monkeypatch):

@@ -81,7 +81,6 @@ def _site(simulation, monkeypatch):
     return Site(simulation)
 
 
-@pytest.mark.system
 def test_request_writes_the_letters_and_recover_reads_the_replies(site):
     site.fail("provision", "lost")
     site.fail("recover", "host1 has no open recovery request")
@@ -106,7 +105,6 @@ def test_request_writes_the_letters_and_recover_reads_the_replies(site):
     assert not repeated.changed and "Nothing to recover" in repeated.screen
 
 
-@pytest.mark.system
 def test_a_key_without_a_certificate_is_present_unless_it_is_lost(site):
     site.key = site.key.with_name("other.key")
     item = {"key": str(site.key), "purpose": "smime_encryption", "names": ["anna@example.com"], "issuer": False}
@@ -140,7 +138,6 @@ def test_a_key_without_a_certificate_is_present_unless_it_is_lost(site):
     assert "other.key: the key or its certificate was not seen" in site.show_status(succeeds=False)
 
 
-@pytest.mark.system
 def test_a_later_decline_keeps_every_reply_out_of_the_vault(site):
     site.run("request")
     site.answer(2)
@@ -150,7 +147,6 @@ def test_a_later_decline_keeps_every_reply_out_of_the_vault(site):
     assert len(site.list_inbox()) == 3 and not site.key.exists()
 
 
-@pytest.mark.system
 def test_a_lost_agent_gets_no_letter_and_the_reply_is_not_stored(site):
     site.run("request")
     agent, letter = site.list_letters()[0]
@@ -181,7 +177,6 @@ def test_other_letters_and_replies_are_left_for_the_playbook_agents(site):
     site.run("agents")
 
 
-@pytest.mark.system
 def test_each_owners_key_is_recovered_with_the_printed_command(site):
     berta_key = site.key.with_name("berta.key")
     item = {"key": str(berta_key), "usage": "key_agreement", "algorithm": "ec-p256", "key_owner": "berta@example.com"}
@@ -197,7 +192,6 @@ def test_each_owners_key_is_recovered_with_the_printed_command(site):
     assert site.key.exists() and berta_key.exists()
 
 
-@pytest.mark.system
 def test_a_second_request_needs_an_id_and_closes_without_approvals(site):
     unwanted_id = re.search(r"keyops_request_id=(\w+)", site.run("request", keyops_reason="disk").screen)[1]
     unwanted_letters = site.list_letters()
@@ -215,7 +209,6 @@ def test_a_second_request_needs_an_id_and_closes_without_approvals(site):
     assert "Nothing to recover" in site.run("recover").screen
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("owner", ["berta@example.com", "Berta O'Neil"])
 def test_a_stolen_key_is_requested_with_the_printed_options(site, owner):
     key = site.key.with_name("berta.key")
@@ -242,7 +235,6 @@ def test_restore_host_takes_two_runs(site):
     assert site.key.exists() and not site.list_letters()
 
 
-@pytest.mark.system
 def test_the_last_failure_has_the_class_of_its_cause(site):
     def list_classes(playbook, **variables):
         return [failure.get("error_class") for failure in site.play(playbook, **variables).failures]

@@ -12,8 +12,6 @@ from plays import problem_ends
 from simulation import drill, sockets
 from simulation.player.runs import Run
 
-pytestmark = pytest.mark.system
-
 
 def test_a_reload_without_verify_is_reported_as_not_checked(simulation):
     world = simulation.world

@@ -17,8 +17,6 @@ from simulation.remedies import registry
 from simulation.runner import Manner
 from simulation.steps import keys
 
-pytestmark = pytest.mark.system
-
 
 def succeed(simulation, playbook, **variables):
     outcome = simulation.run(Run(playbook, variables))

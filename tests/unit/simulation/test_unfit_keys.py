@@ -25,8 +25,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger imp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
-pytestmark = pytest.mark.system
-
 
 @pytest.fixture(name="office")
 def _office(simulation):

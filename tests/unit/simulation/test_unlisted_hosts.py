@@ -6,7 +6,6 @@
 
 from pathlib import Path
 
-import pytest
 from plays.counted_fleet import CountedFleet
 from simulation.player.runs import Run
 
@@ -17,7 +16,6 @@ def run(fleet: CountedFleet, playbook: str, **options: str) -> str:
     return outcome.screen
 
 
-@pytest.mark.system
 def test_only_hosts_outside_the_inventory_are_named_and_no_command_retires_them(tmp_path: Path) -> None:
     fleet = CountedFleet(tmp_path / "fleet", 3)
     run(fleet, "provision", limit="ca")

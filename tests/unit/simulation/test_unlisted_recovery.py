@@ -19,8 +19,6 @@ from simulation.player.runs import Run
 from simulation.player.templating import mark_templates
 from simulation.steps import agents
 
-pytestmark = pytest.mark.system
-
 HOST = {"keyops_host": "host1"}
 REQUEST = {**HOST, "keyops_reason": "a test"}
 

@@ -20,8 +20,6 @@ from simulation.player import playbooks, project
 from simulation.player.runs import Run
 from simulation.steps import agents
 
-pytestmark = pytest.mark.system
-
 HOST = {"keyops_host": "host1"}
 RECOVERING_PLAY = "site.yml -e keyops_apply_recover=true --limit host1"
 

@@ -8,12 +8,10 @@ import os
 from pathlib import Path
 from unittest import mock
 
-import pytest
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
 
-@pytest.mark.system
 def test_a_due_key_is_renewed_until_its_group_is_recorded(simulation):
     world = simulation.world
     world.records_groups = False

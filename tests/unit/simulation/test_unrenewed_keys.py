@@ -20,8 +20,6 @@ from simulation.player.runs import Outcome, Run
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 
-pytestmark = pytest.mark.system
-
 
 class Fleet(CountedFleet):
     """The host ``host0``, whose key ``item`` has a self-signed certificate for nine days."""

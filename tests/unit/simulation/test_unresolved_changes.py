@@ -70,9 +70,7 @@ def replace_key(simulation, item):
     return Run("rotate", {"keyops_rotate_key_ids": simulation.state.find_key(item["key"]).key_id})
 
 
-@pytest.mark.parametrize(
-    "cause", [pytest.param("provision", marks=pytest.mark.system), pytest.param("rotate", marks=pytest.mark.full)]
-)
+@pytest.mark.parametrize("cause", ["provision", pytest.param("rotate", marks=pytest.mark.full)])
 def test_a_rollback_is_shown_until_a_rotation_resolves_it(simulation, cause):
     host = provision(simulation, "api")
     item = host.items["api"]
@@ -180,7 +178,7 @@ def test_the_rollback_of_a_key_without_a_certificate_is_shown(simulation, tmp_pa
 @pytest.mark.parametrize(
     "module",
     [
-        pytest.param("revoked_certificates", marks=pytest.mark.system),
+        "revoked_certificates",
         pytest.param("issuer_revocation", marks=pytest.mark.full),
     ],
 )
@@ -236,7 +234,6 @@ def test_a_departed_persons_item_is_exempt_until_it_is_reassigned(simulation):
     assert report(simulation) == (["withdrawn"], [])
 
 
-@pytest.mark.system
 def test_the_request_for_a_departed_persons_lost_key_names_that_person(simulation):
     item = provision(simulation, "alice").items["alice"]
     assert simulation.run(DEPARTURE).succeeded

@@ -18,8 +18,6 @@ from simulation.clock import Clock
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
-pytestmark = pytest.mark.system
-
 WARNING = "this run has not looked there"
 
 

@@ -14,8 +14,6 @@ from simulation import exit_table
 from simulation.exit_table import Table
 from simulation.world import World
 
-pytestmark = pytest.mark.system
-
 
 def build(world: World) -> None:
     world.add_host("www", "mail")

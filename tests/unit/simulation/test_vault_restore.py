@@ -17,8 +17,6 @@ from simulation.player.runs import Run
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import certificate_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
-pytestmark = pytest.mark.system
-
 
 def play(world, playbook, **variables):
     with mock.patch.dict(os.environ, world.build_environment()):

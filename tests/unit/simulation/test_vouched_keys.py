@@ -33,7 +33,6 @@ def app(simulation) -> Application:
     return application
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("playbook", ["archive", "provision", "apply"])
 def test_the_key_is_archived_only_after_its_certificate_is_listed(app, playbook):
     before = app.read_files()
@@ -46,7 +45,6 @@ def test_the_key_is_archived_only_after_its_certificate_is_listed(app, playbook)
     assert app.read_files() == before
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("playbook", ["archive", "provision"])
 def test_the_declared_usage_must_still_be_accepted(app, playbook):
     del app.item["accept_declared_usage"]
@@ -85,7 +83,6 @@ def test_provision_archives_a_key_whose_certificate_confirms_its_usage(app):
     assert app.list_archived() == ["enc.pem"]
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("evidence", ["signing bit", "dual use", "second silent certificate", "issuer", "ssh"])
 def test_provision_archives_no_key_with_evidence_of_signing(app, evidence):
     if evidence == "signing bit":
@@ -115,7 +112,6 @@ def test_provision_generates_no_key_if_the_list_is_invalid(app):
     assert list(app.read_files()) == ["cert.pem"]
 
 
-@pytest.mark.system
 def test_recovery_restores_the_certificate_unchanged(app):
     app.item["certificate"] = str(app.directory / "cert.pem")
     before = app.read_files()
@@ -129,7 +125,6 @@ def test_recovery_restores_the_certificate_unchanged(app):
     app.run("status", **app.vouching)
 
 
-@pytest.mark.system
 def test_a_key_that_is_recovered_into_one_file_with_its_certificate_is_not_refused(app):
     app.item.update(key=str(app.directory), match="enc.pem", format="combined")
     before = app.read_files()
@@ -151,7 +146,6 @@ def audit(app, succeeds):
     return sorted(row["id"] for row in findings if str(app.directory) in row["place"])
 
 
-@pytest.mark.system
 def test_a_lost_key_is_not_frozen_by_the_audit_and_is_recovered_after_a_resharing(app):
     app.item["certificate"] = str(app.directory / "cert.pem")
     app.run("archive", **app.vouching)

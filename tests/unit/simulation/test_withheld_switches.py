@@ -15,8 +15,6 @@ from simulation.player.runs import Run
 from simulation.runner import Manner
 from simulation.steps.ssh import add_ssh_files
 
-pytestmark = pytest.mark.system
-
 
 def provision(simulation, is_ca_on_controller=True):
     simulation.world.is_ca_on_controller = is_ca_on_controller

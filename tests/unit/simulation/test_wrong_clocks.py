@@ -50,7 +50,6 @@ def count_predecessors(simulation):
     return sum(copy.is_predecessor for copy in simulation.state.copies)
 
 
-@pytest.mark.system
 @pytest.mark.parametrize(
     ("playbook", "options", "is_ca_on_controller"),
     [
@@ -79,7 +78,6 @@ def test_controller_that_is_ahead_replaces_no_working_certificate(simulation, pl
     assert read_files(item) != before and is_valid(simulation, item)
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("reuse_key", [False, True])
 def test_certificate_that_is_not_valid_yet_on_both_clocks_is_replaced(simulation, reuse_key):
     year = datetime.timedelta(days=365)
@@ -91,7 +89,6 @@ def test_certificate_that_is_not_valid_yet_on_both_clocks_is_replaced(simulation
     assert is_valid(simulation, item)
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("playbook", ["rotate", "provision"])
 @pytest.mark.parametrize("machine", [HOST, CONTROLLER])
 def test_one_clock_that_is_behind_makes_no_certificate_due(simulation, machine, playbook):
@@ -103,7 +100,6 @@ def test_one_clock_that_is_behind_makes_no_certificate_due(simulation, machine, 
     assert read_files(item) == before
 
 
-@pytest.mark.system
 def test_stolen_key_is_replaced_on_a_host_that_is_behind(simulation):
     item = provision(simulation, "www")
     (key,) = simulation.list_declared_keys()
@@ -114,7 +110,6 @@ def test_stolen_key_is_replaced_on_a_host_that_is_behind(simulation):
     assert simulation.state.find_key(item["key"]) is not key
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("days", [365, -365])
 def test_host_on_which_no_certificate_is_valid_is_still_renewed(simulation, days):
     item = provision(simulation, "www")
@@ -123,7 +118,6 @@ def test_host_on_which_no_certificate_is_valid_is_still_renewed(simulation, days
     assert is_valid(simulation, item)
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("machine", [CONTROLLER, HOST])
 @pytest.mark.parametrize(("error_at_switch", "later_error"), [(0, 20), (-20, 0)])
 def test_retention_must_pass_on_both_clocks_from_their_own_starts(simulation, machine, error_at_switch, later_error):
@@ -140,7 +134,6 @@ def test_retention_must_pass_on_both_clocks_from_their_own_starts(simulation, ma
     assert count_predecessors(simulation) == 0
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("machine", [CONTROLLER, HOST])
 def test_usage_period_must_pass_on_both_clocks(simulation, machine):
     provision(simulation, "mail")
@@ -155,7 +148,6 @@ def test_usage_period_must_pass_on_both_clocks(simulation, machine):
     assert count_predecessors(simulation) == 0
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("machine", [CONTROLLER, HOST])
 def test_released_disk_key_stays_until_its_request_has_expired_on_both_clocks(disk_site, machine, monkeypatch):
     clock = disk_site.world.clock
@@ -170,7 +162,6 @@ def test_released_disk_key_stays_until_its_request_has_expired_on_both_clocks(di
     assert disk_site.run("rotate").changed
 
 
-@pytest.mark.system
 def test_released_disk_key_that_a_slow_clock_keeps_fails_after_a_day(disk_site, monkeypatch):
     clock = disk_site.world.clock
     note = released_disk_keys.RequestNote("1" * 64, times.format_time(clock.now() + datetime.timedelta(days=1)))

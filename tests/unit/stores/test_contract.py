@@ -35,7 +35,7 @@ CASES = [
 #: Of the durable steps of each task, the run is killed after none, after some, or after each.
 STRIDES = [
     pytest.param(None, id="no kill"),
-    pytest.param(17, id="some kills", marks=pytest.mark.system),
+    pytest.param(17, id="some kills"),
     pytest.param(1, id="all kills", marks=pytest.mark.full),
 ]
 
@@ -243,7 +243,6 @@ def test_the_lifecycle(bench, kind, usage, stride):
         lifecycle.recover(key_id)
 
 
-@pytest.mark.system
 @pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("stride", [None, 1], ids=["no kill", "all kills"])
 @pytest.mark.parametrize(("start_device", "usage", "algorithm", "options"), DEVICE_CASES)

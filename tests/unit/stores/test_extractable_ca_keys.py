@@ -52,7 +52,6 @@ def _site(tmp_path):
     return RootSite(tmp_path)
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize(
     ("policy", "usage"),
     [
@@ -72,7 +71,6 @@ def test_the_option_alone_generates_no_key(site, policy, usage):
     assert site.list_extractable() == [False]
 
 
-@pytest.mark.system
 def test_an_older_key_is_kept_and_its_successors_are_extractable(site, problems):
     site.item["extractable"] = False
     key_id = get_key_id(site.provision(policy=ALLOWED))
@@ -93,7 +91,6 @@ def test_an_older_key_is_kept_and_its_successors_are_extractable(site, problems)
         key_id = get_key_id(again)
 
 
-@pytest.mark.system
 def test_a_withdrawn_permission_destroys_nothing_and_applies_to_the_successor(site, problems):
     key_id = get_key_id(site.provision(policy=ALLOWED))
     refused = site.run("provision", {"keys": [site.item], "issuer": site.issuer, **site.archiving})
@@ -113,7 +110,6 @@ def test_a_withdrawn_permission_destroys_nothing_and_applies_to_the_successor(si
     assert not problems
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("sealed", [True, False])
 def test_no_option_archives_or_exports_the_key(site, sealed):
     """Neither the signing register nor a certificate knows this key, so only its attributes protect it."""

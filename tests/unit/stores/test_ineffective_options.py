@@ -6,14 +6,11 @@
 
 from dataclasses import replace
 
-import pytest
 from hsm.token_site import TokenSite
 from plays import problem_ends
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import capabilities
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import generation_checks
-
-pytestmark = pytest.mark.system
 
 
 def rotate(site, variables):

@@ -90,7 +90,7 @@ def _bench(tmp_path: Path, people) -> Bench:
     return Bench(tmp_path, people)
 
 
-@pytest.mark.parametrize("kind", [Tokens, pytest.param(Files, marks=pytest.mark.system)])
+@pytest.mark.parametrize("kind", [Tokens, Files])
 def test_successor_and_predecessor_are_audited_reported_as_stolen_and_retired(bench, kind):
     host = Host(kind(bench))
     old_id = host.rotate()
@@ -109,7 +109,6 @@ def test_successor_and_predecessor_are_audited_reported_as_stolen_and_retired(be
     assert host.store.list_all() == set()
 
 
-@pytest.mark.system
 def test_other_keys_of_a_token_are_reported_only_if_it_is_searched(bench):
     host = Host(Tokens(bench))
     old_id = host.rotate()
@@ -128,7 +127,6 @@ def test_other_keys_of_a_token_are_reported_only_if_it_is_searched(bench):
     assert host.store.list_all() == {other_id[:ID_DIGITS]}
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("is_searched", [False, True])
 def test_a_predecessor_is_retired_with_the_pin_source_of_its_key(bench, is_searched):
     host = Host(Tokens(bench))
@@ -143,7 +141,6 @@ def test_a_predecessor_is_retired_with_the_pin_source_of_its_key(bench, is_searc
     assert host.store.list_all() == set()
 
 
-@pytest.mark.system
 def test_the_predecessor_of_a_lost_key_is_retired(bench):
     host = Host(Tokens(bench))
     old_id = host.rotate()
@@ -153,7 +150,6 @@ def test_the_predecessor_of_a_lost_key_is_retired(bench):
     assert host.store.list_all() == set()
 
 
-@pytest.mark.system
 def test_a_signing_successor_on_a_token_has_the_usage_of_its_item(bench):
     host = Host(Tokens(bench), usage="authentication")
     host.provision()
@@ -163,7 +159,6 @@ def test_a_signing_successor_on_a_token_has_the_usage_of_its_item(bench):
     assert host.store.list_all() == set()
 
 
-@pytest.mark.system
 def test_a_predecessor_on_its_token_is_not_lost(bench):
     host = Host(Tokens(bench))
     location = KeyLocation.of_item(host.item).locate_predecessor(host.rotate())
@@ -173,7 +168,6 @@ def test_a_predecessor_on_its_token_is_not_lost(bench):
     assert [row["state"] for row in bench.succeed("lost_key_info", **options)["results"]] == ["lost"]
 
 
-@pytest.mark.system
 def test_both_keys_of_an_interrupted_switch_are_identified(bench, monkeypatch):
     def detach(*_arguments):
         raise TokenError("the token was detached")

@@ -42,7 +42,6 @@ def test_the_option_stores_the_certificate_and_removal_takes_it_along(tmp_path):
     assert "Object" not in site.token.objects()
 
 
-@pytest.mark.system
 def test_a_certificate_that_was_stored_by_hand_stays_current_under_its_label(tmp_path):
     site = TokenSite(tmp_path, "signature")
     key_id = get_key_id(site.provision())
@@ -55,7 +54,6 @@ def test_a_certificate_that_was_stored_by_hand_stays_current_under_its_label(tmp
     assert site.list_objects("cert", "ID") == [("alias", site.list_objects("privkey", "ID")[0][1])]
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("remedy", ["delete", "replace"])
 def test_an_outdated_certificate_on_the_token_is_a_problem_whose_remedy_works(tmp_path, monkeypatch, remedy):
     def refuse(*_arguments: object) -> None:
@@ -91,7 +89,6 @@ def test_a_certificate_that_the_token_does_not_get_is_not_installed_and_not_orde
     assert site.certificate.read_text().splitlines()[1] in kept_text
 
 
-@pytest.mark.system
 def test_hosts_with_different_certificates_of_one_key_agree_on_one(tmp_path):
     site = TokenSite(tmp_path, "signature", certificate_on_token=True)
     site.provision()

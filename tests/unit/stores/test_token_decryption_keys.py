@@ -6,7 +6,6 @@
 
 from __future__ import annotations
 
-import pytest
 from hsm.token_site import TokenSite, get_key_id
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import possession
@@ -23,7 +22,6 @@ def move_from_file(site: TokenSite) -> str:
     return key_id
 
 
-@pytest.mark.system
 def test_recovery_and_rotation_keep_the_attributes_and_certificates(tmp_path):
     site = TokenSite(tmp_path, "key_transport", unwrap=True, extractable=True, certificate_on_token=True)
     key_id = get_key_id(site.provision())
@@ -45,7 +43,6 @@ def test_recovery_and_rotation_keep_the_attributes_and_certificates(tmp_path):
     assert site.has_current_certificate()
 
 
-@pytest.mark.system
 def test_a_key_from_a_file_keeps_its_signed_csr_even_after_a_mistyped_subject(tmp_path):
     site = TokenSite(tmp_path)
     key_id = move_from_file(site)

@@ -117,7 +117,6 @@ def _host(tmp_path, people):
     return Host(Bench(tmp_path, people))
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("evidence", ["note", "receipt"])
 def test_a_lost_key_is_not_replaced_under_another_uri(host, evidence):
     (key_id,) = host.generate(host.declare())
@@ -134,7 +133,6 @@ def test_a_lost_key_is_not_replaced_under_another_uri(host, evidence):
     assert host.store.list_all() == set()
 
 
-@pytest.mark.system
 def test_a_lost_key_is_reported_under_its_new_uri_until_it_is_given_up(host):
     (key_id,) = host.generate(host.declare())
     host.bench.token.remove("mail", "ops")
@@ -151,7 +149,6 @@ def test_a_lost_key_is_reported_under_its_new_uri_until_it_is_given_up(host):
     assert host.generate(item) != [key_id]
 
 
-@pytest.mark.system
 def test_notes_follow_a_key_to_its_new_uri(host):
     request = {"path": str(host.bench.csr), "subject": "CN=mail", "extended_key_usage": ["emailProtection"]}
     item = host.declare(request=request, issuer=host.bench.issuer)
@@ -165,7 +162,6 @@ def test_notes_follow_a_key_to_its_new_uri(host):
         assert list(observed_keys.read_all(vault, ["mail1"])["mail1"]) == [item["key"]]
 
 
-@pytest.mark.system
 def test_an_interrupted_switch_is_finished_under_another_uri(host, monkeypatch):
     def detach(*_arguments):
         raise TokenError("the token was detached")
@@ -182,7 +178,6 @@ def test_an_interrupted_switch_is_finished_under_another_uri(host, monkeypatch):
     assert list((host.bench.host.folder / "state" / "rotations").iterdir()) == []
 
 
-@pytest.mark.system
 def test_two_tokens_with_one_label_keep_their_own_keys(host):
     def select(serial, label="mail"):
         item = host.declare(label)
@@ -217,7 +212,6 @@ def test_a_missing_ca_key_is_lost(host):
     assert host.store.list_all() == set()
 
 
-@pytest.mark.system
 @pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("has_journal", [True, False])
 def test_a_new_token_gets_no_key_unasked(host, has_journal):
@@ -254,7 +248,6 @@ def test_a_ca_key_that_was_removed_on_purpose_is_not_lost(host, has_journal):
     assert not result.get("failed") and not result.get("warnings")
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("remedy", ["mount", "give_up", "accept"])
 def test_no_token_is_created_in_place_of_one_with_keys(host, remedy):
     item = host.declare("www", "signature")
@@ -277,21 +270,18 @@ def test_no_token_is_created_in_place_of_one_with_keys(host, remedy):
     assert not result.get("failed") and result["changed"] == (remedy != "mount")
 
 
-@pytest.mark.system
 def test_a_first_token_gets_no_warning(host):
     host.unmount()
     result = host.try_to_create_token()
     assert result["changed"] and not result.get("warnings")
 
 
-@pytest.mark.system
 def test_a_key_on_an_absent_token_is_not_searched_rather_than_lost(host):
     host.generate(host.declare())
     host.unmount()
     assert host.audit(host.declare()) == {"KL027": "high"}
 
 
-@pytest.mark.system
 def test_absent_card_fails_a_rotation_only_if_its_key_is_selected_or_served(host):
     item = host.declare("sign", "signature")
     (key_id,) = host.generate(item)
@@ -304,7 +294,6 @@ def test_absent_card_fails_a_rotation_only_if_its_key_is_selected_or_served(host
     assert host.run("rotate", keys=[{**item, "reload": ["signer"]}])["error_class"] == "TokenMissing"
 
 
-@pytest.mark.system
 def test_absent_card_fails_a_rotation_once_its_certificate_is_due(host, monkeypatch):
     item = host.bench.declare_certified(**host.declare("login", "authentication"))
     del item["request"]["extended_key_usage"]
@@ -318,7 +307,6 @@ def test_absent_card_fails_a_rotation_once_its_certificate_is_due(host, monkeypa
     assert host.run("rotate", **options)["error_class"] == "TokenMissing"
 
 
-@pytest.mark.system
 def test_no_library_is_loaded_that_only_the_vault_names(host):
     (key_id,) = host.generate(host.declare())
     planted = {
@@ -337,7 +325,6 @@ def test_no_library_is_loaded_that_only_the_vault_names(host):
     ]
 
 
-@pytest.mark.system
 def test_a_banned_key_is_found_after_its_item_has_got_another_label(host):
     (key_id,) = host.generate(host.declare("www", "signature"))
     item = host.declare("www-2", "signature")

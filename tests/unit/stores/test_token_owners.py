@@ -94,7 +94,6 @@ def test_nothing_is_added_if_the_owner_cannot_write_to_the_token(tmp_path):
     site.succeed("rotate", **tasks["rotate"])
 
 
-@pytest.mark.system
 def test_a_kill_leaves_no_file_that_belongs_to_root(tmp_path):
     host = token_host.softhsm(tmp_path)
     directory = give_away(tmp_path)

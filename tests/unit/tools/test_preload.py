@@ -16,9 +16,6 @@ from pathlib import Path
 
 import pytest
 
-pytestmark = pytest.mark.system
-
-
 SERVER = Path(__file__).resolve().parents[2] / "tools" / "preload.py"
 ASKED = "served = 'preload' in open('/proc/self/cmdline').read()"
 MODULE = """

@@ -99,7 +99,6 @@ def machine(tmp_path):
     return Machine(tmp_path)
 
 
-@pytest.mark.system
 def test_only_a_missing_prerequisite_leaves_a_test_out(machine):
     assert machine.list_failing_tests() == FAILING
     assert machine.records.read_text().splitlines() == [f"test\ttest_it.py::{name}\t{NO_ZSTD}" for name in LEFT_OUT]

@@ -9,7 +9,6 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-import pytest
 from plays import story
 from plays.local_play import Controller
 
@@ -54,7 +53,6 @@ def build_refused_task(option: str, vault: object) -> dict:
     return {"keyops.lifecycle.lifecycle_log_info": arguments, "vars": {"keyops_vault": vault}, "ignore_errors": True}
 
 
-@pytest.mark.system
 def test_only_the_selected_login_is_evaluated(tmp_path: Path) -> None:
     tasks = []
     for duty, vault, expected in ACCEPTED:

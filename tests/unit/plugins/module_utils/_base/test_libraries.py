@@ -10,8 +10,6 @@ import subprocess
 import sys
 from pathlib import Path
 
-import pytest
-
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors
 
 #: In a process of its own, so that nothing is loaded yet; Cryptodome and pkcs11 are loaded where they are needed.
@@ -24,7 +22,6 @@ errors.require_libraries()
 """
 
 
-@pytest.mark.system
 def test_no_file_wants_more_than_this_library_has() -> None:
     folder = Path(errors.__file__).parents[1]
     names = [".".join(path.relative_to(folder).with_suffix("").parts) for path in sorted(folder.rglob("*.py"))]

@@ -22,7 +22,6 @@ def children() -> str:
         return file.read()
 
 
-@pytest.mark.system(except_first=2)
 @pytest.mark.parametrize("count", [1, 2, 5])
 def test_results_come_in_the_order_of_the_tasks(count: int) -> None:
     before = children()

@@ -51,7 +51,6 @@ def check_files(host, algorithm):
     return len(names) - len(hidden), hidden
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("files", ["nameless", "hidden"])
 def test_creating(host, files, monkeypatch):
     """With nameless files nothing is left over at once; without them, after the next run."""
@@ -77,7 +76,6 @@ def test_creating(host, files, monkeypatch):
     assert parts == set(range(KEYS + 1)), "kills came before, between and after the keys"
 
 
-@pytest.mark.system
 def test_replacing(host):
     """Every file is the old key or a new one; hidden files of that instant are gone after the next run."""
     items = [host.key(str(name), usage="key_agreement") for name in range(KEYS)]

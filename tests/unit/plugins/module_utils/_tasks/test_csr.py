@@ -85,7 +85,6 @@ USAGES = [
 ]
 
 
-@pytest.mark.system(except_first=3)
 @pytest.mark.parametrize(("algorithm", "usage", "bits", "signature"), USAGES, ids=lambda value: value)
 def test_openssl_reads_what_the_usage_says(host: Host, algorithm: str, usage: str, bits: str, signature: str) -> None:
     key = host.key(algorithm, usage)
@@ -212,7 +211,6 @@ CHANGES = {
 }
 
 
-@pytest.mark.system(except_first=2)
 @pytest.mark.parametrize("change", CHANGES.values(), ids=CHANGES)
 def test_another_request_is_replaced(host: Host, change: dict) -> None:
     item = full(host)
@@ -461,7 +459,6 @@ def stated(host: Host, algorithm: str, subject: str = "/CN=user", usage: str = "
     return {"key": key, "passphrase": None, "certificate": certificate}
 
 
-@pytest.mark.system(except_first=2)
 @pytest.mark.parametrize("owner", ["ec-p256", "ec-p521", "rsa-2048", "ed25519"])
 @pytest.mark.parametrize("algorithm", ["x25519", "x448"])
 def test_another_key_states_the_possession(host: Host, algorithm: str, owner: str) -> None:

@@ -58,7 +58,6 @@ def tool(store, *arguments):
     return done.stdout
 
 
-@pytest.mark.system
 def test_softhsm_keeps_every_promise(soft):
     answer = look(soft, pin=soft.pins["pin"], probe=True)
     assert outcomes(answer) == dict.fromkeys(PROMISES, "holds")
@@ -92,7 +91,6 @@ def test_tells_of_every_token_without_a_login(soft, nss):
     assert "NSS Certificate DB" in [token["label"] for token in other["tokens"]]
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("kind", ["rsa:2048", "EC:secp256r1", "EC:secp384r1", "EC:secp521r1"])
 def test_tells_the_key_id_that_openssl_tells(soft, kind):
     pin, name = ["--login", "--pin", soft.pins["pin"]], kind.replace(":", "-")
@@ -142,7 +140,6 @@ def test_nss_without_its_parameters_is_reported(nss):
     assert "environment variables" in refused["msg"]
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("flow", ["hsm_info", "private_key_info"])
 def test_who_logs_in_waits_for_the_lock_of_the_library(soft, tmp_path, flow):
     """Or runs side by side would each try a PIN before any of them sees that the others' were wrong."""

@@ -149,7 +149,6 @@ def test_wiping_needs_the_security_officer(store, pins):
     assert serial(store) == number
 
 
-@pytest.mark.system
 def test_processes_at_once_make_one_token(store, pins):
     with ThreadPoolExecutor(6) as pool:
         made = list(pool.map(lambda _number: make(store, **pins), range(6)))

@@ -86,7 +86,6 @@ def test_history_in_one_file_and_a_second_run_changes_nothing(host):
     assert (host.out / "a.p12").stat().st_mode & 0o777 == 0o640
 
 
-@pytest.mark.system(except_first=2)
 @pytest.mark.parametrize(
     ("options", "expected"),
     [
@@ -131,7 +130,6 @@ def test_a_file_that_holds_another_key_is_not_replaced(host):
     assert host.run(host.item("new", "old")).results[0]["action"] == "replaced"  # it only grows
 
 
-@pytest.mark.system(except_first=2)
 @pytest.mark.parametrize("kind", ["password", "rubbish", "cut", "flipped"])
 def test_what_does_not_open_stays(host, kind):
     item = host.item("new")
@@ -207,7 +205,6 @@ def test_a_password_for_the_vault_is_relayed_until_it_is_there(host):
     assert host.run(item).relay["untold"] == []
 
 
-@pytest.mark.system(except_first=2)
 @pytest.mark.parametrize("owner", ["owner", "curve"])
 @pytest.mark.parametrize("form", ["cms", "eml"])
 def test_sealed_to_the_owner(host, form, owner):

@@ -169,7 +169,6 @@ def test_always_replaces_a_key_that_fits(host):
 
 
 @pytest.mark.full(except_first=20)
-@pytest.mark.system(except_first=3)
 @pytest.mark.parametrize("regenerate", ["always", "never", "fail", "partial_idempotence", "full_idempotence"])
 @pytest.mark.parametrize("state", ["present", "absent"])
 @pytest.mark.parametrize(
@@ -286,7 +285,6 @@ def test_unknown_steps_are_refused(host):
         host.run(host.key(), step="else")
 
 
-@pytest.mark.system(except_first=3)
 @pytest.mark.parametrize(
     ("command", "asks"),
     [

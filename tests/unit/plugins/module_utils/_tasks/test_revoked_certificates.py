@@ -100,7 +100,7 @@ def test_only_the_revoked_certificate_is_rejected(ca: CaFiles) -> None:
     assert states(again) == [("revoked", False)] and not again.changed
 
 
-@pytest.mark.system
+@pytest.mark.needs("openssl-3.6")
 def test_a_certificate_is_revoked_even_if_the_library_does_not_know_its_key_type(ca: CaFiles, tmp_path: Path) -> None:
     openssl = str(other_openssl.find("3.6"))
     public_key = tmp_path / "public.pem"

@@ -144,7 +144,6 @@ CONSTRAINED = "critical,permitted;DNS:example.com,permitted;email:example.com,pe
 CONSTRAINED += ",excluded;DNS:secret.example.com,permitted;URI:.example.com"
 
 
-@pytest.mark.system(except_first=5)
 @pytest.mark.parametrize(
     ("names", "subject", "fits"),
     [
@@ -300,7 +299,6 @@ def test_the_hash_matches_the_curve(curve: str, algorithm: str, on_token: bool, 
     assert algorithm in openssl("crl", "-noout", "-text", "-in", crl).decode()
 
 
-@pytest.mark.system
 def test_an_empty_subject_needs_critical_names_as_in_java(root: CaFiles, tmp_path: Path) -> None:
     def java_reads(issued: str) -> bool:
         done = subprocess.run(["keytool", "-printcert"], input=issued.encode(), capture_output=True, check=False)

@@ -4,7 +4,6 @@
 
 """A module is not sent if Ansible ignores the demand for pipelining."""
 
-import pytest
 from plays import story
 from plays.local_play import Controller, task
 
@@ -22,7 +21,6 @@ class CallbackModule(CallbackBase):
 """
 
 
-@pytest.mark.system
 def test_a_module_is_never_written_to_the_host(tmp_path):
     (tmp_path / "callback_plugins").mkdir()
     (tmp_path / "callback_plugins/no_pipelining.py").write_text(CALLBACK)

@@ -71,7 +71,6 @@ def test_a_child_process_does_not_inherit_unbuffered_input(monkeypatch: pytest.M
     assert os.environ["PYTHONUNBUFFERED"] == "1"
 
 
-@pytest.mark.system
 def test_the_script_that_ansible_builds_gets_the_importer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PYTHONUNBUFFERED", "1")
     interpreter = tmp_path / "python"
@@ -89,7 +88,6 @@ def test_the_script_that_ansible_builds_gets_the_importer(tmp_path: Path, monkey
     assert "PYTHONUNBUFFERED=1" not in (tmp_path / "env").read_text().splitlines()
 
 
-@pytest.mark.system
 def test_a_local_host_compiles_a_module_only_for_its_first_call(tmp_path: Path) -> None:
     (tmp_path / "sitecustomize.py").write_text(RECORD_COMPILATIONS)
     tasks = []

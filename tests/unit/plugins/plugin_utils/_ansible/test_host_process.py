@@ -132,7 +132,6 @@ def test_no_lock_outlives_its_step(process, tmp_path):
     assert process.is_running
 
 
-@pytest.mark.system
 def test_neither_options_nor_results_are_in_the_memory_of_the_process(process):
     option = secrets.token_hex(40)
     result = run(process, f"print({option!r}[::-1])")

@@ -149,7 +149,6 @@ def test_ansibles_parser_is_replaced_only_on_tested_releases_and_always_restored
     assert module_common._compile_module_ast is original
 
 
-@pytest.mark.system
 @pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("module", MODULES)
 def test_a_module_has_the_files_that_ansible_finds_alone(module):

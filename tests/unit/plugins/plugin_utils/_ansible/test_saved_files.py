@@ -169,7 +169,6 @@ MODULES = (
 )
 
 
-@pytest.mark.system(except_first=2)
 @pytest.mark.full(except_first=15)
 @pytest.mark.parametrize("form", FORMS)
 @pytest.mark.parametrize("use", MODULES)

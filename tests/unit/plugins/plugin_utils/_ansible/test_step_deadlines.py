@@ -149,7 +149,6 @@ def test_a_slow_service_silences_only_a_host_that_misses_the_probe(monkeypatch, 
     assert step_deadlines.is_silent("web1", action._variables) == is_silent
 
 
-@pytest.mark.system
 def test_a_silent_local_step_is_awaited_once_and_is_not_killed(tmp_path):
     python = tmp_path / "python"
     python.write_text(

@@ -46,7 +46,6 @@ def find_assigned(part: object) -> Iterator[str]:
         yield from find_assigned(value)
 
 
-@pytest.mark.system
 def test_roles_and_playbooks_set_no_public_name_that_is_undocumented() -> None:
     pages = (ROOT / "README.md", *ROOT.glob("docs/**/*.md"), *ROOT.glob("roles/*/meta/argument_specs.yml"))
     offered = {name for path in pages for name in re.findall(r"\bkeyops_\w+", path.read_text())}

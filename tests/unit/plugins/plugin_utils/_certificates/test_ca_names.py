@@ -71,7 +71,6 @@ def test_a_ca_is_named_after_its_key(bench, options, subject):
     assert not provision(bench, item)["changed"]
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("on_token", [False, True])
 def test_a_successor_is_named_after_its_own_key(tmp_path, limited, on_token):
     (tmp_path / "site").mkdir()

@@ -232,7 +232,6 @@ def test_an_ordinary_tls_certificate_is_installed(case: Certified, bit: str) -> 
     assert case.run(case.item("tls", issued=issued))["changed"]
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("name", TOO_MUCH)
 def test_more_than_the_usage_is_refused(case: Certified, name: str) -> None:
     """The old state stays, the other key gets its certificate, and the vault's log tells it."""
@@ -481,7 +480,6 @@ def _orders(monkeypatch: pytest.MonkeyPatch) -> list:
     return submitted
 
 
-@pytest.mark.system
 def test_a_problem_of_one_item_costs_no_order_and_stops_no_other(case: Certified, orders: list) -> None:
     folder, issuer = case.host.folder, file_issuer(case.made)
     (folder / "foreign.pem").write_text(case.issue("tls"))
@@ -625,7 +623,6 @@ def read_chain(item: dict) -> tuple[bytes, ...]:
     return tuple(part.der for part in certificate_files.read(item["certificate"], item["passphrase"]).certificates)
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("layout", ["pem", "der", "combined", "p12"])
 def test_a_rollback_is_followed_by_no_order(case: Certified, orders: list, layout: str) -> None:
     item, path = renew_in_place(case, layout)
@@ -650,7 +647,6 @@ def test_a_rollback_is_followed_by_no_order(case: Certified, orders: list, layou
     assert certificate_restore.find_previous(item, state_dir) == previous
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("cause", ["reported", "csr", "issuer", "due", "revoked", "discarded"])
 def test_a_rejected_certificate_is_replaced(
     case: Certified, orders: list, monkeypatch: pytest.MonkeyPatch, cause: str

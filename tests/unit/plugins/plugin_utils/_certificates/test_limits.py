@@ -52,7 +52,6 @@ def test_only_a_first_certificate_needs_limits_for_each_type_of_name(bench):
     assert Path(root["key"]).read_bytes() != key and "Excluded" not in show(root)
 
 
-@pytest.mark.system
 def test_limits_are_enforced_and_a_change_renews_the_ca_once(bench):
     root = declare(bench, "root", "ca", path_length=1)
     names = {"permitted": ["Example.com", "10.0.0.0/8", "@example.com", "URI:example.com"], "excluded": ["::/0"]}

@@ -80,7 +80,6 @@ def test_a_key_signs_its_own_certificate_once(bench, algorithm):
     assert not again["changed"] and not again.get("warnings")
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("store", ["file", pytest.param("token", marks=pytest.mark.full)])
 def test_a_rotation_gives_the_successor_its_own_certificate(bench, store):
     item = declare(bench, **({**bench.use_token(), "usage": "signature"} if store == "token" else {}))
@@ -200,7 +199,6 @@ def test_the_certificate_shows_that_the_key_of_a_root_is_lost(bench, store):
     assert read(root).public_key() != first.public_key()
 
 
-@pytest.mark.system
 def test_the_vault_shows_that_a_root_is_lost_with_its_certificate(bench):
     root = declare_short(bench, "ca")
     provision(bench, root)
@@ -213,7 +211,6 @@ def test_the_vault_shows_that_a_root_is_lost_with_its_certificate(bench):
     assert not Path(root["key"]).exists()
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("action", ["provision", "rotate"])
 def test_a_placeholder_is_a_problem_and_only_replaced_with_a_purpose(bench, action):
     bench.create_vault()

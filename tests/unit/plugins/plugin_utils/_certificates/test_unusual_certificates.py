@@ -153,7 +153,6 @@ def append(ca: CaFiles, *texts: str) -> None:
     ca.certificate.write_text(ca.certificate.read_text() + "".join(texts))
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("next_name", ["next", "ca"])
 def test_both_paths_are_installed(web: Web, next_name: str, tmp_path: Path) -> None:
     (tmp_path / "other").mkdir()

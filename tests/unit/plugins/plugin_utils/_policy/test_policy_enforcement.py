@@ -300,7 +300,6 @@ def test_keys_that_are_not_to_be_archived_are_refused_one_by_one(scene: story.Sc
     assert not host.run("key_archive", **{**common, "policy": {"extends": "default"}})["changed"]
 
 
-@pytest.mark.system
 def test_a_play_without_a_policy_loads_none_of_it() -> None:
     program = (
         "import sys; from ansible_collections.keyops.lifecycle.plugins.action import csr, key_archive, private_key; "

@@ -136,7 +136,6 @@ def test_default_owner_is_taken_from_the_file(loss: Loss) -> None:
     assert f"the file's owner is {getpass.getuser()}" in warning
 
 
-@pytest.mark.system
 def test_algorithm_is_exempt_and_a_compliant_file_passes(loss: Loss) -> None:
     rules = {"algorithms": ["ec-p384"], "encrypted_file": "required", "maximum_mode": "0600", "export": "never"}
     result = loss.recover({"usages": {"key_agreement": rules}}, passphrase="a passphrase for this test")

@@ -39,7 +39,6 @@ def test_forbidden_memory_stops_generation(tmp_path):
     assert site.list_objects("privkey", "ID") == []
 
 
-@pytest.mark.system
 def test_forbidden_memory_stops_rotation_but_not_recovery(tmp_path):
     site = TokenSite(tmp_path, through_memory=True)
     key_id = get_key_id(site.provision(policy={"usages": {"key_agreement": {"protection": ["token"]}}}))

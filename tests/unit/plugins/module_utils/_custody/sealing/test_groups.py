@@ -63,7 +63,6 @@ def _refused(option: list[dict], *named: str, minimum: int = 2, now: datetime.da
     return message
 
 
-@pytest.mark.system(except_first=6)
 @pytest.mark.parametrize("encryption", ("rsa", "p256", "p384", "p521"))
 @pytest.mark.parametrize("signing", ("rsa", "p256", "p384", "p521", "ed25519", "ed448"))
 def test_every_type_that_can_do_the_job(encryption: str, signing: str, options: Options, workshop: Any) -> None:
@@ -221,7 +220,6 @@ def test_a_private_key_that_was_pasted_along_is_not_shown(options: Options, work
     assert not any(line in message for line in secret.splitlines())
 
 
-@pytest.mark.system
 @settings(max_examples=soak.times(20, 1000), deadline=None)
 @given(text=st.text(max_size=60))
 def test_any_text_is_one_error(text: str) -> None:

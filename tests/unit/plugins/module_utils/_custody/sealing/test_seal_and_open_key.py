@@ -139,7 +139,6 @@ def _ssss_combine(lines: list[str]) -> str:
 # --- what is never sealed ------------------------------------------------------------------------------------------
 
 
-@pytest.mark.system(except_first=6)
 @pytest.mark.parametrize(
     ("kind", "bound", "usage", "expected"),
     [

@@ -128,7 +128,6 @@ def test_broken_utf_8_is_refused_without_showing_it() -> None:
     assert caught.value.__cause__ is None and caught.value.__suppress_context__
 
 
-@pytest.mark.system
 @settings(max_examples=soak.times(60, 3000), deadline=None)
 @given(data=st.data())
 def test_what_parses_comes_out_as_the_same_bytes(data: st.DataObject) -> None:

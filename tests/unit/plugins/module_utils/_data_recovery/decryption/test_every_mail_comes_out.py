@@ -26,8 +26,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.decryption import streamed_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import data_recovery
 
-pytestmark = pytest.mark.system
-
 
 @pytest.fixture(scope="module")
 def owner(tmp_path_factory: pytest.TempPathFactory) -> Person:

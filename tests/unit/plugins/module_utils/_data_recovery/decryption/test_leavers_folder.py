@@ -75,7 +75,6 @@ def write_tar(files: Mapping[str, bytes], mode: str = "w:") -> bytes:
     return content.getvalue()
 
 
-@pytest.mark.system
 def test_ordinary_files_are_kept(owner: Person, tmp_path: Path) -> None:
     signature = owner.sign(b"text", "-binary", "-outform", "DER")
     files = {
@@ -95,7 +94,6 @@ def test_ordinary_files_are_kept(owner: Person, tmp_path: Path) -> None:
     assert {path.name for path in (tmp_path / "out/files").iterdir()} == {*files, "film.mp4"}
 
 
-@pytest.mark.system
 def test_a_large_file_with_something_encrypted(owner: Person, mail: bytes, tmp_path: Path) -> None:
     write(tmp_path / "files", {"disk.bin": b"no mail" + mail})
     with (tmp_path / "files/disk.bin").open("ab") as file:
@@ -110,7 +108,6 @@ def test_a_mail_saved_as_unicode(owner: Person, mail: bytes, tmp_path: Path) -> 
     assert b"the plan" in (tmp_path / "out/a.eml").read_bytes()
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be"])
 def test_a_mailbox_saved_as_unicode(owner: Person, mail: bytes, tmp_path: Path, encoding: str) -> None:
     """Every mail of it is opened. Without anything encrypted, or cut off, it stays as it was."""

@@ -49,7 +49,6 @@ def count(row: dict) -> tuple[int, int, int]:
     return row["decrypted"], row["kept"], row["failed"]
 
 
-@pytest.mark.system(except_first=3)
 @pytest.mark.parametrize("version", [outlook_file.OLD, outlook_file.USUAL, outlook_file.COMPRESSED])
 @pytest.mark.parametrize("is_permuted", [False, True])
 @pytest.mark.needs("pst-utils")

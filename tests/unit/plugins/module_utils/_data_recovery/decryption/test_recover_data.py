@@ -123,7 +123,6 @@ def a_mailbox(scene: Scene, size: int = 400) -> tuple[bytes, list[str]]:
     return b"".join(parts), expected
 
 
-@pytest.mark.system
 def test_mbox(scene: Scene, tmp_path: Path, reported) -> None:
     content, expected = a_mailbox(scene)
     src, dest, report = tmp_path / "box", tmp_path / "out/box", tmp_path / "out/report.jsonl"
@@ -245,7 +244,6 @@ def test_maildir(scene: Scene, tmp_path: Path) -> None:
     assert not scene.run((src, dest)).changed
 
 
-@pytest.mark.system
 def test_two_mails_of_one_name(scene: Scene, tmp_path: Path) -> None:
     """One in cur and one in new: two deliveries, or a kill of a reader that moved it."""
     src, dest = tmp_path / "Maildir", tmp_path / "out/Maildir"
@@ -656,7 +654,6 @@ def test_lines_that_begin_no_mail_cost_no_more(tmp_path: Path) -> None:
     assert time.process_time() - started < 1
 
 
-@pytest.mark.system
 def test_memory_does_not_grow_with_the_mailbox(scene: Scene, tmp_path: Path) -> None:
     mail = b"From x Mon Jan  1 00:00:00 2024\n" + scene.mails["old"] + b"\n"
     filler = b"From x Mon Jan  1 00:00:00 2024\nS: x\n\n" + b"z" * 100_000 + b"\n\n"
@@ -695,7 +692,6 @@ def begun(folder: Path) -> bool:
     return folder.exists() and any(path.name.startswith(".keyops-") for path in folder.iterdir())
 
 
-@pytest.mark.system
 def test_a_killed_run_leaves_nothing_and_the_next_does_it_all(scene: Scene, tmp_path: Path) -> None:
     content, dummy = a_mailbox(scene, 200)
     src, dest = tmp_path / "box", tmp_path / "out/box"

@@ -294,7 +294,6 @@ def test_both_certificates_of_one_name_are_found(server, pairs) -> None:
     assert "none of this key's type with TLS 1.2" in server.find_problem(pairs["rsa"], timeout=1)
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("version", ["-tls1_2", "-tls1_3"])
 def test_openssl_with_two_certificates_and_client_authentication(pairs, version) -> None:
     command = ["openssl", "s_server", "-accept", "127.0.0.1:0", "-www", "-Verify", "1", version]

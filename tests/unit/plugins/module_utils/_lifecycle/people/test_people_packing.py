@@ -46,7 +46,7 @@ def refuse(station, package):
     return row["error"]["class"]
 
 
-@pytest.mark.parametrize("profile", ["windows", pytest.param("legacy", marks=pytest.mark.system)])
+@pytest.mark.parametrize("profile", ["windows", "legacy"])
 def test_openssl_opens_the_file_with_the_password_on_its_page(station, profile):
     package = {**station.prepare("a"), "profile": profile}
     row = station.deliver(package)
@@ -255,7 +255,7 @@ def test_nothing_is_packed_after_a_release(station, is_record_damaged):
     assert os.listdir(station.work / "a" / "package") == ["record.json"]
 
 
-@pytest.mark.parametrize("is_rewritten", [False, pytest.param(True, marks=pytest.mark.system)])
+@pytest.mark.parametrize("is_rewritten", [False, True])
 def test_file_and_page_match_after_a_kill_at_any_write(station, is_rewritten):
     for number in itertools.count(1):
         token = f"t{number}"
@@ -303,7 +303,6 @@ def test_a_package_reads_no_directory_that_grows_with_other_people(station, monk
     assert not listed & {station.work.stat().st_ino, (station.state / "receipts").stat().st_ino}
 
 
-@pytest.mark.system
 def test_nss_keeps_the_keys_of_successive_files_and_decrypts_for_each_certificate(station, tmp_path):
     def nss(program, *arguments):
         command = [program, "-d", f"sql:{tmp_path}", *map(str, arguments)]

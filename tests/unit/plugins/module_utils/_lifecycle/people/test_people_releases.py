@@ -113,7 +113,6 @@ def test_a_killed_release_hands_over_each_once_and_the_page_first(station, monke
     assert number > 10
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("is_withdrawn", [False, True])
 def test_a_killed_release_of_several_files_is_completed_or_withdrawn(station, is_withdrawn):
     paths = [station.page("a"), station.file("a"), station.file("b")]
@@ -155,7 +154,6 @@ def test_a_package_with_a_record_of_version_1_is_released(station, is_released):
     assert list_outgoing(station) == ["a.p12", "a.txt"]
 
 
-@pytest.mark.system
 def test_nothing_of_a_killed_release_outlasts_its_withdrawal(station):
     for number in itertools.count(1):
         write_package(station, "a")

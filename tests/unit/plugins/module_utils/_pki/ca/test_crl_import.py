@@ -63,7 +63,6 @@ def show_entries(crl: bytes) -> list[str]:
     return sorted(" ".join(entry.split()) for entry in entries)
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("form", ["pem", "der", "text", "bundle", "link", "sha1", "ed25519", "rsa", "pss"])
 def test_a_revoked_certificate_stays_revoked(ca: CaFiles, tmp_path: Path, form: str) -> None:
     if form in KEY_OPTIONS:

@@ -221,7 +221,6 @@ def test_more_than_may_be_returned(workshop) -> None:
     assert "3 more certificates" in problems(answer) and not answer["searched"]["complete"]
 
 
-@pytest.mark.system
 def test_copies_of_a_key_beside_many_certificates_for_it(workshop) -> None:
     """Their product is not returned. Nothing verifies a signature, so the certificates are one with many serials."""
     key = workshop.key("ec")
@@ -280,7 +279,6 @@ def heavy_files() -> dict[str, bytes]:
     }
 
 
-@pytest.mark.system
 def test_files_that_are_dear_to_read(workshop) -> None:
     for name, data in heavy_files().items():
         folder = workshop.folder / "heavy" / name

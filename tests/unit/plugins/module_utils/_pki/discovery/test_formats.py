@@ -80,7 +80,6 @@ def test_pkcs12_of_certificates_alone_is_no_key(workshop, pair) -> None:
     assert answer["results"] == [] and len(answer["certificates"]) == 1
 
 
-@pytest.mark.system
 def test_pkcs12_by_certtool(workshop, pair) -> None:
     path = workshop.keys / "bundle.p12"
     inputs = ("--load-privkey", pair[0], "--load-certificate", pair[1], "--p12-name", "n", "--password", "right")
@@ -88,7 +87,6 @@ def test_pkcs12_by_certtool(workshop, pair) -> None:
     assert discovering.look(workshop.keys, passphrases=["right"])["results"][0]["key_id"] == key_id(workshop, pair[0])
 
 
-@pytest.mark.system
 def test_pkcs12_and_certificates_by_nss(workshop, pair) -> None:
     database, secret = workshop.folder / "nss", workshop.folder / "secret"
     database.mkdir()

@@ -37,7 +37,6 @@ def test_a_recorded_slot_is_removed(item):
     assert luks_images.list_slots(item["device"]) == [0, 2]
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("fault", ["damaged new slot", "other salt", "wrong passphrase", "same slot"])
 def test_no_slot_is_removed_unless_all_conditions_hold(item, fault):
     _owner, old, new = headers.inspect(item["device"])["slots"]

@@ -33,7 +33,6 @@ def public_key_of(shell, path):
     return shell(f"openssl pkey -in {path} -passin env:P -pubout -outform DER {form}")
 
 
-@pytest.mark.system
 def test_facts_are_those_of_outside_tools(ask, foreign, formats, shell):
     answers = ask({str(path): formats[name][1] for name, path in foreign.items()})
     for name, path in foreign.items():
@@ -55,7 +54,6 @@ def test_an_rsassa_pss_key_has_the_key_id_of_its_numbers(foreign, shell):
     assert facts.public_key == identity.encode_rsa_public_key(int(modulus, 16), 65537)
 
 
-@pytest.mark.system
 def test_wrong_and_missing_passphrases(ask, foreign, formats):
     encrypted = {name: path for name, path in foreign.items() if formats[name][1] and not name.startswith("ssh")}
     assert len(encrypted) > 5
@@ -145,7 +143,6 @@ def test_the_library_s_words_stay_inside(foreign):
     assert len(str(caught.value)) < 200
 
 
-@pytest.mark.system
 def test_round_trip_with_and_without_a_passphrase():
     for key in generate([("rsa-2048", "key_transport"), ("ec-p256", "signature"), ("x448", "key_agreement")]):
         for passphrase in (None, "pass wörd"):
@@ -191,7 +188,6 @@ def altered_rsa(place):
     return pkcs8.encode(pkcs8.PrivateKeyInfo(mine.algorithm_oid, mine.parameters, inner, mine.attributes))
 
 
-@pytest.mark.system
 def test_halves_that_do_not_belong_together_are_found(ask, tmp_path):
     made = {"ec": swapped_ec(), **{f"rsa-{place}": altered_rsa(place) for place in (1, 3, 4, 6, 8)}}
     for name, data in made.items():

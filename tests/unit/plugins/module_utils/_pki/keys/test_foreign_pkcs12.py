@@ -60,7 +60,6 @@ def test_files_of_openssl_are_read(shell, pair, tmp_path, options):
         pkcs12_open.decrypt(path.read_bytes(), "wrong")
 
 
-@pytest.mark.system
 @pytest.mark.needs("libnss3-tools")
 def test_the_iv_that_nss_derives_for_pbes1_is_found(shell, pair, tmp_path):
     source = export(shell, pair, tmp_path / "a.p12")

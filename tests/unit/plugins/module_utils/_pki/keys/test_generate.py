@@ -60,7 +60,6 @@ def made(request):
     return {tuple(pair): pem.encode() for pair, pem in zip(PAIRS, json.loads(ran.stdout))}
 
 
-@pytest.mark.system
 def test_openssl_accepts_every_key_and_sees_the_attribute(made, shell):
     for (word, usage), pem in made.items():
         check = "" if word.startswith("x") else "-check"
@@ -72,7 +71,6 @@ def test_openssl_accepts_every_key_and_sees_the_attribute(made, shell):
         assert der[:8].find(b"\x02\x01\x00") > 0, "version 0"
 
 
-@pytest.mark.system
 def test_facts_agree_with_openssl(made, shell):
     for (word, usage), pem in made.items():
         facts = file.read_facts(pem)
@@ -81,7 +79,6 @@ def test_facts_agree_with_openssl(made, shell):
         file.validate_and_load(file.load(pem))
 
 
-@pytest.mark.system(except_first=1)
 def test_gnutls_and_openssh_accept_them(made, shell, tmp_path):
     for (word, _usage), pem in made.items():
         if "brainpool" in word:
@@ -95,7 +92,6 @@ def test_gnutls_and_openssh_accept_them(made, shell, tmp_path):
             shell(f"ssh-keygen -y -P '' -f {path}")
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("interpreter", INTERPRETERS, ids=["new", "debian"])
 def test_encrypted_keys_open_with_openssl_and_keep_their_usage(shell, interpreter):
     path = os.pathsep.join(entry for entry in sys.path if entry.endswith("collections"))

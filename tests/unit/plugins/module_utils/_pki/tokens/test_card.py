@@ -99,7 +99,6 @@ def public_key(store, label):
     return serialization.load_pem_public_key(use(store, "public", label)[label].encode())
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("name", ["sha256", "sha1"])
 def test_opens_what_openssl_encrypted(store, name, tmp_path):
     (tmp_path / "pub.pem").write_text(use(store, "public", "open")["open"])

@@ -74,7 +74,6 @@ def flip(data: bytes, offset: int) -> bytes:
     return bytes(changed)
 
 
-@pytest.mark.system(except_first=5)
 def test_valid_paddings_give_the_message(scheme: Scheme) -> None:
     longest = bytes(range(SIZE - 2 * len(scheme.digest(b"")) - 2))
     for message, label in itertools.product((b"", b"\1\0\1key\0", longest), (b"", b"\0label" * 50)):

@@ -163,7 +163,6 @@ def host(workshop) -> Host:
     return Host(workshop)
 
 
-@pytest.mark.system(except_first=8)
 @pytest.mark.parametrize("kind", [*TEXTS, *BINARIES])
 def test_a_certificate_counts_however_it_was_saved(workshop, host: Host, kind: str) -> None:
     make, ways = (TEXTS[kind], SAVED_TEXT) if kind in TEXTS else (BINARIES[kind], SAVED)

@@ -46,7 +46,6 @@ def info_of(request):
     return der.read_sequence(encoded)[0].whole
 
 
-@pytest.mark.system(except_first=3)
 @pytest.mark.parametrize(("algorithm", "usage"), KINDS)
 def test_the_same_is_signed(algorithm, usage):
     key = generate([(algorithm, usage)])[0]

@@ -629,7 +629,7 @@ POST_QUANTUM = [
 ]
 
 
-@pytest.mark.system
+@pytest.mark.needs("openssl-3.6")
 @pytest.mark.parametrize("row", POST_QUANTUM, ids=lambda row: row.name)
 def test_post_quantum_keys(workshop, row: Row) -> None:
     try:

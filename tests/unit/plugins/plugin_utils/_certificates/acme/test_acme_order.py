@@ -92,7 +92,6 @@ def order(settings: dict, *extensions: str, count: int = 1, replaces: str | None
     return run_module("acme_order", acme=settings, orders=[{"request": csr, "replaces": replaces}] * count)
 
 
-@pytest.mark.system
 def test_bad_nonces_and_pauses_are_outlasted(server: Script, settings: dict, slept: list[float]) -> None:
     date = email.utils.formatdate(time.time() + 60, usegmt=True)
     busy = [problem(429, "rateLimited", 7), problem(502, ""), problem(503, "", "soon"), problem(503, "", date)]
@@ -102,7 +101,6 @@ def test_bad_nonces_and_pauses_are_outlasted(server: Script, settings: dict, sle
     assert slept[:3] == [7, 0.5, 1] and 1 < slept[3] <= 60
 
 
-@pytest.mark.system
 @pytest.mark.parametrize(
     ("answer", "error", "attempts"),
     [
@@ -124,7 +122,6 @@ def test_failures_are_bounded(server: Script, settings: dict, answer: tuple, err
     assert len(server.list_payloads("/newOrder")) == attempts and not server.list_payloads("/order")
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("token", ["../" * 9 + "etc/passwd", "t" * 43 + "\n", "short", "t" * 300, None, ["t" * 43]])
 def test_a_token_is_not_a_path(server: Script, settings: dict, token: object) -> None:
     server.answers["/authz"][0][1]["challenges"][0]["token"] = token
@@ -136,14 +133,12 @@ def test_only_ordered_names_are_validated(server: Script, settings: dict) -> Non
     assert order(settings, "subjectAltName=DNS:other.example.com")["error_class"] == "FormatError"
 
 
-@pytest.mark.system
 def test_a_validation_that_never_ends(server: Script, settings: dict, slept: list[float]) -> None:
     server.answers["/authz"][0][2]["Retry-After"] = 50
     result = run_module("acme_certificates", acme=settings, orders=order(settings)["results"])
     assert result["error_class"] == "IssuerUnavailable" and slept[:2] == [50, 50] and sum(slept) <= 120
 
 
-@pytest.mark.system(except_first=2)
 @pytest.mark.parametrize(
     "extensions",
     [
@@ -191,7 +186,6 @@ def test_wrong_options(server: Script, settings: dict, tmp_path: Path, monkeypat
     assert not server.seen
 
 
-@pytest.mark.system
 def test_the_replaced_certificate_is_named_where_that_works(server: Script, settings: dict) -> None:
     order(settings, replaces="a.b")
     server.answers["/dir"][0][1]["renewalInfo"] = f"{server.url}/ari"
@@ -200,7 +194,6 @@ def test_the_replaced_certificate_is_named_where_that_works(server: Script, sett
     assert [payload.get("replaces") for payload in server.list_payloads("/newOrder")] == [None, "a.b", None]
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize(
     "refusal", [problem(429, "rateLimited"), problem(403, "rateLimited"), problem(503, "serverInternal")]
 )
@@ -245,7 +238,6 @@ def test_a_refused_reason_is_omitted_and_reported(
     assert result["changed"] and f"{leaf.serial_number:x} was revoked without a reason" in reported[0].cause
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("refusals", [[problem(500, "serverInternal")] * 3, [problem(429, "rateLimited", 3600)]])
 def test_a_failed_revocation_does_not_stop_the_next(
     server: Script, settings: dict, leaf: x509.Certificate, refusals: list[tuple]
@@ -264,7 +256,6 @@ def test_no_delay_prevents_a_revocation(server: Script, settings: dict, leaf: x5
     assert revoke(settings, leaf)["results"][0]["state"] == "revoked"
 
 
-@pytest.mark.system
 def test_only_an_unreachable_server_stops_everything(
     server: Script, settings: dict, leaf: x509.Certificate, slept: list[float]
 ) -> None:
@@ -279,7 +270,6 @@ def test_only_an_unreachable_server_stops_everything(
     assert [row["state"] for row in rows] == ["failed"] * 3 and sum(slept) == 7.5
 
 
-@pytest.mark.system(except_first=2)
 @pytest.mark.parametrize(
     "answer",
     [
@@ -328,7 +318,6 @@ def test_a_rate_limit_concerns_one_set_of_names(server: Script, settings: dict, 
     assert other["url"] and len(server.list_payloads("/newOrder")) == 2
 
 
-@pytest.mark.system
 @pytest.mark.parametrize(("asked", "obeyed"), [(122400, 122400), (10**30, 7 * 86400)])
 def test_a_long_delay_is_obeyed_across_runs(
     server: Script, settings: dict, monkeypatch: pytest.MonkeyPatch, asked: int, obeyed: int
@@ -348,7 +337,6 @@ def test_a_long_delay_is_obeyed_across_runs(
     assert "failed" not in order_after(-7 * 86400), "it was stored while the clock was wrong"
 
 
-@pytest.mark.system
 def test_a_delay_ends_with_its_file_and_concerns_one_server(server: Script, settings: dict) -> None:
     server.answers["/newOrder"].insert(0, problem(429, "rateLimited", 3600))
     message = order(settings)["msg"]
@@ -407,7 +395,6 @@ def build_authorization(server: Script, status: str = "pending", **challenge: ob
     return {**first, "status": status, "challenges": [{**first["challenges"][0], **challenge}]}
 
 
-@pytest.mark.system
 @pytest.mark.parametrize(
     ("status", "error", "waits"),
     [
@@ -463,14 +450,12 @@ def test_a_lagging_replica_loses_no_certificate(server: Script, settings: dict) 
     assert all(len(server.list_payloads(path)) > 2 for path in paths)
 
 
-@pytest.mark.system
 def test_an_order_that_stays_missing_is_refused(server: Script, settings: dict, slept: list[float]) -> None:
     server.answers["/order"] = [problem(404, "malformed")]
     result = order(settings)
     assert result["error_class"] == "IssuerRefused" and "HTTP 404" in result["msg"] and slept == [0.5, 1, 2, 4, 8]
 
 
-@pytest.mark.system
 def test_an_unusable_alternate_chain_loses_no_certificate(
     server: Script, reported: list, settings: dict, leaf: x509.Certificate
 ) -> None:
@@ -501,7 +486,6 @@ def test_a_profile_must_be_offered(server: Script, settings: dict) -> None:
     assert [payload["profile"] for payload in server.list_payloads("/newOrder")] == ["shortlived"] * 2
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize(
     ("answers", "have_details"),
     [
@@ -529,7 +513,6 @@ def test_both_refusals_of_a_look_up_are_reported(server: Script, settings: dict)
     assert "unauthorized" in message and "externalAccountRequired" in message
 
 
-@pytest.mark.system
 def test_an_unusable_json_web_key_is_not_quoted(settings: dict, tmp_path: Path) -> None:
     create_csr(tmp_path, "rsa", kind=["-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048"])
     key = josepy.JWK.load((tmp_path / "rsa.key").read_bytes())
@@ -556,7 +539,6 @@ def list_replaced(server: Script) -> list[str | None]:
     return [payload.get("replaces") for payload in server.list_payloads("/newOrder")]
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize(
     ("refusals", "sent"), [([], ["a.b"]), ([problem(409, "alreadyReplaced")], ["a.b", None])], ids=["named", "fallback"]
 )
@@ -586,7 +568,6 @@ def test_a_delay_of_the_fallback_holds_back_only_the_fallback(server: Script, se
     assert list_replaced(server) == ["a.b", None, "a.b", "c.d"]
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("replaces", [None, "a.b"])
 def test_a_delay_after_the_order_holds_back_renewals_only_after_a_renewal(
     server: Script, settings: dict, replaces: str | None
@@ -620,7 +601,6 @@ def ask_for_window(server: Script, leaf: x509.Certificate, answer: tuple) -> tup
         return renewal_information.add_renewal_times([row], [item], times.now()), advice
 
 
-@pytest.mark.system(except_first=2)
 @pytest.mark.parametrize(
     ("answer", "obeyed"),
     [
@@ -648,7 +628,6 @@ def test_renewal_information_is_not_fetched_again_before_its_delay(
     assert server.seen, "it was stored while the clock was wrong"
 
 
-@pytest.mark.system
 def test_unusable_stored_renewal_information_is_only_a_warning(
     server: Script, leaf: x509.Certificate, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -704,7 +683,6 @@ def ask_for_windows(server: Script, directory: Path, answers: list[tuple]) -> li
     return renewal_information.add_renewal_times(rows, [item] * len(rows), times.now())
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize(
     "failure", [problem(500, "serverInternal", 60), problem(500, "serverInternal", 1), (504, b"Timeout", {})]
 )
@@ -714,7 +692,6 @@ def test_a_failed_query_hides_no_other_window(server: Script, tmp_path: Path, re
     assert [message.place for message in reported] == ["/0.key"]
 
 
-@pytest.mark.system
 def test_failed_queries_take_a_limited_time(server: Script, tmp_path: Path, reported: list, slept: list) -> None:
     rows = ask_for_windows(server, tmp_path, [(504, b"Timeout", {})] * 6)
     assert sum(slept) == 30 and all(row["renewal_id"] for row in rows)
@@ -724,7 +701,6 @@ def test_failed_queries_take_a_limited_time(server: Script, tmp_path: Path, repo
 SCHEDULED = {scheduled_run.VARIABLE: {"time_limit": 3600}}
 
 
-@pytest.mark.system
 def test_a_job_backs_off_from_a_failed_order(server: Script, settings: dict, monkeypatch: pytest.MonkeyPatch) -> None:
     orders = [{"request": create_csr(Path(settings["account_key"]).parent, "www", SAN)}]
     server.answers["/newOrder"] = [problem(403, "rejectedIdentifier")]
@@ -744,7 +720,6 @@ def test_a_job_backs_off_from_a_failed_order(server: Script, settings: dict, mon
     assert is_sent_after(-86400), "it was stored while the clock was wrong"
 
 
-@pytest.mark.system
 def test_a_back_off_delays_only_the_same_order_of_a_job(server: Script, settings: dict, tmp_path: Path) -> None:
     orders, _issued = script_issuance(server, settings)
     same = {"request": orders[0]["request"]}
@@ -770,7 +745,6 @@ def test_a_back_off_delays_only_the_same_order_of_a_job(server: Script, settings
     assert is_sent(same)
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("is_unreachable", [False, True])
 def test_a_job_backs_off_from_an_unanswered_query(server: Script, leaf: x509.Certificate, is_unreachable: bool) -> None:
     def ask(variables: dict, answer: tuple) -> dict:

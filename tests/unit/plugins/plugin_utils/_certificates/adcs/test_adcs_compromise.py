@@ -9,14 +9,12 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-import pytest
 from cryptography import x509
 from issuers.adcs_server import start_adcs
 from issuers.new_fleet import NewFleet, verifies
 from simulation.player.runs import Run
 
 
-@pytest.mark.system
 def test_the_report_gives_the_command_whose_serial_number_ends_the_incident(tmp_path):
     vault = {"path": str(tmp_path / "vault"), "create": True}
     fleet = NewFleet(tmp_path, "web1")

@@ -177,7 +177,6 @@ def test_one_agent_is_one_voice_and_nobody_speaks_for_another(case: Case) -> Non
     assert not case.holds()
 
 
-@pytest.mark.system
 def test_a_lift_signed_by_a_smart_card_counts_beside_one_by_a_file(scene: story.Scene, tmp_path) -> None:
     # softhsm2-util imports no key that agrees.
     scene.agents[0] = story.make_agent(tmp_path / "agents", "agent-1", "RSA:2048", wrapping="RSA:2048")
@@ -277,7 +276,6 @@ def test_a_vault_that_shows_other_freezes_to_the_agent_gets_no_signature(case: C
     assert case.holds()
 
 
-@pytest.mark.system(except_first=5)
 @pytest.mark.parametrize(
     ("options", "expected"),
     [

@@ -143,13 +143,11 @@ CASES = [
 ]
 
 
-@pytest.mark.system(except_first=5)
 @pytest.mark.parametrize(("procedure", "rule"), CASES)
 def test_the_rule_holds(firm, procedure, rule):
     procedure(firm, rule)
 
 
-@pytest.mark.system(except_first=4)
 @pytest.mark.parametrize(("procedure", "rule"), CASES)
 def test_a_broken_rule_is_noticed(firm, procedure, rule, monkeypatch):
     source, namespace = inspect.getsource(quorum.count_votes), dict(vars(quorum))

@@ -30,9 +30,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_archive_info
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.memory_vault import MemoryVault
 
-pytestmark = pytest.mark.system
-
-
 #: Archived: one key whose objects stay whole, one whose freeze is lifted, and those whose own objects are broken.
 PLAIN, LIFTED, SPARE = "plain", "lifted", [f"spare-{number}" for number in range(16)]
 ARCHIVED = (PLAIN, LIFTED, *SPARE)

@@ -99,7 +99,6 @@ def office(scene: story.Scene) -> Office:
     return Office(scene, host, old_archive.Archive(host.folder / "old"))
 
 
-@pytest.mark.system
 def test_every_file_is_accounted_for_in_batches_and_processes(office: Office, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(key_import, "BATCH", 8)
     monkeypatch.setattr(flow, "_AT_ONCE", 2)
@@ -126,7 +125,6 @@ def test_every_file_is_accounted_for_in_batches_and_processes(office: Office, mo
     assert not any(row[2] in json.dumps([replies, result]) for row in office.archive.rows)
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("where", ["with the key", "alone in PKCS#12", "in a PEM file", "in clear, wrong password"])
 def test_a_certificate_anywhere_in_the_archive_refuses_the_key(
     office: Office, where: str, monkeypatch: pytest.MonkeyPatch
@@ -188,7 +186,6 @@ def test_every_key_of_a_file_is_taken_and_marks_count_in_every_copy(office: Offi
     assert set(office.owners()) == {keys[0].key_id, keys[1].key_id}
 
 
-@pytest.mark.system
 def test_several_keys_with_certificates_under_rc2(office: Office, tmp_path: Path) -> None:
     """As Java 8 wrote its keystores."""
     keys = [office.add(f"{number}.p12", "-name", f"key{number}", password="secret") for number in range(2)]
@@ -203,7 +200,6 @@ def test_several_keys_with_certificates_under_rc2(office: Office, tmp_path: Path
     assert set(office.owners()) == {key.key_id for key in keys}
 
 
-@pytest.mark.system
 def test_owners(office: Office) -> None:
     upn = x509.OtherName(x509.ObjectIdentifier("1.3.6.1.4.1.311.20.2.3"), der.write(0x0C, b"Ben@corp.example"))
     keys = [generate_key() for _number in range(7)]
@@ -370,7 +366,6 @@ def take_out_last_row(office: Office) -> None:
     (office.archive.directory / office.archive.rows.pop()[0]).unlink()
 
 
-@pytest.mark.system
 def test_a_refused_key_is_a_problem_until_it_is_taken_out(office: Office) -> None:
     office.add("good.pfx")
     office.archive.add("bare.pfx", generate_key(), b"")
@@ -379,7 +374,6 @@ def test_a_refused_key_is_a_problem_until_it_is_taken_out(office: Office) -> Non
     )
 
 
-@pytest.mark.system
 def test_a_dual_use_key_is_a_problem_until_it_is_taken_out(office: Office) -> None:
     office.add("good.pfx")
     office.add("dual.pfx", bits=old_archive.DUAL_USE)
@@ -399,7 +393,6 @@ def save_in_code_page(office: Office) -> str:
     return str(path)
 
 
-@pytest.mark.system
 def test_an_owner_that_is_not_unicode_holds_back_only_its_key(office: Office) -> None:
     office.add("a.pfx", owner="Søren")
     office.add("b.pfx", owner="ben")
@@ -413,7 +406,6 @@ def test_an_owner_that_is_not_unicode_holds_back_only_its_key(office: Office) ->
     assert sorted(office.owners().values()) == ["Søren", "ben"]
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize(("name", "password"), [("a.pfx", "s3cret-Ærø"), ("Ærø.pfx", "s3cret")])
 def test_a_file_or_password_that_is_not_unicode_names_that_cause(office: Office, name: str, password: str) -> None:
     office.add(name, password=password)

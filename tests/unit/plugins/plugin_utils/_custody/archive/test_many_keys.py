@@ -6,14 +6,12 @@
 
 from __future__ import annotations
 
-import pytest
 from harness.counted_calls import count_calls
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 
 
-@pytest.mark.system
 def test_ten_times_the_keys_are_ten_times_the_work(scene: story.Scene) -> None:
     def provision(number: int) -> None:
         host = scene.machine(f"mail{number}")

@@ -271,7 +271,6 @@ def _derive_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pkcs12_kdf, "hash_repeatedly", functools.cache(pkcs12_kdf.hash_repeatedly))
 
 
-@pytest.mark.system
 @pytest.mark.full(except_first=1)
 @pytest.mark.usefixtures("_derive_once")
 @pytest.mark.parametrize("cipher", ["3des-pkcs12", "rc2-40", "arcfour"])

@@ -37,7 +37,6 @@ def _has_second_revision(site: Site, key_id: str) -> bool:
         return bool(vault.exists([paths.record(key_id, 2)]))
 
 
-@pytest.mark.system(except_first=1)
 @every_playbook
 @pytest.mark.parametrize("variant", ["plain", "rotation_dir", "passphrase"])
 def test_the_new_agents_recover_a_predecessor(site, playbook, variant):
@@ -62,7 +61,6 @@ def test_every_generation_is_sealed_again(site, playbook):
     assert _has_second_revision(site, second)
 
 
-@pytest.mark.system(except_first=1)
 @every_playbook
 @pytest.mark.parametrize(("usage", "algorithm"), [("key_transport", "rsa-2048"), ("signature", "ec-p256")])
 def test_a_predecessor_with_another_usage_is_sealed_again(site, playbook, usage, algorithm):
@@ -129,7 +127,6 @@ def test_an_unreadable_predecessor_is_a_problem_that_stops_no_other_key(site, pl
     assert _has_second_revision(site, site.generate())
 
 
-@pytest.mark.system
 def test_a_predecessor_on_a_token_is_kept_until_it_is_sealed_again(site):
     site.use_token()
     key_id = _add_predecessor(site)

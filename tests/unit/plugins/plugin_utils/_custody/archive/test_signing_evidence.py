@@ -99,7 +99,6 @@ def tamper_with_proofs(firm, monkeypatch, change):
     monkeypatch.setattr(firm.scene, "machine", lambda _name: machine)
 
 
-@pytest.mark.system(except_first=2)
 @pytest.mark.parametrize("bits", [SIGNS, DUAL_USE, ("content_commitment",), ("key_cert_sign",)], ids="+".join)
 def test_a_second_import_does_not_archive_a_key_that_the_first_refused(firm, key, bits):
     import_file(firm, "2019", key, certify(key, bits))
@@ -108,7 +107,6 @@ def test_a_second_import_does_not_archive_a_key_that_the_first_refused(firm, key
     assert not is_archived(firm, key)
 
 
-@pytest.mark.system(except_first=2)
 @pytest.mark.parametrize("on_refusal", ["fail", "skip"])
 @pytest.mark.parametrize(("bits", "usage"), [(SIGNS, None), (DUAL_USE, "key_transport")])
 def test_a_refusal_on_one_host_is_remembered_on_another(firm, key, bits, usage, on_refusal):

@@ -74,7 +74,6 @@ def test_rolled_back_vault_cannot_tell_that_a_token_is_unused(site):
     assert "junk" in site.token.objects()
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("options", [{}, {"pin": "a new user PIN"}], ids=["known PIN", "lost PIN"])
 def test_used_token_is_erased(site, options):
     site.firm.scene.generate(site.firm.scene.machine("early"), usage="signature")
@@ -84,14 +83,12 @@ def test_used_token_is_erased(site, options):
     assert "junk" not in site.token.objects()
 
 
-@pytest.mark.system
 def test_module_alone_erases_a_token_in_use(site):
     key_id = site.generate()
     assert erase(site, protected_keys=None)["changed"]
     assert not site.has(key_id)
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("has_public_key", [True, False])
 def test_mistyped_pin_does_not_hide_a_declared_key(site, has_public_key):
     key_id = site.generate()
@@ -102,13 +99,11 @@ def test_mistyped_pin_does_not_hide_a_declared_key(site, has_public_key):
     assert site.has(key_id)
 
 
-@pytest.mark.system
 def test_successor_of_a_declared_key_keeps_the_token(site):
     site.token.make({**JUNK, "label": "ca.next"})
     assert not erase(site)["changed"]
 
 
-@pytest.mark.system
 def test_key_that_appears_after_the_inspection_is_not_erased(site):
     item = build_item(site)
 
@@ -123,7 +118,6 @@ def test_key_that_appears_after_the_inspection_is_not_erased(site):
     assert "junk" in site.token.objects()
 
 
-@pytest.mark.system
 def test_provision_erases_once(site, monkeypatch):
     site.token.make(JUNK)
     monkeypatch.setenv("SOFTHSM2_CONF", site.token.store.environment["SOFTHSM2_CONF"])

@@ -136,7 +136,6 @@ def test_switch_is_refused(first):
     assert first.token.objects() == before and first.has(key_id)
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize(
     "options", [{}, {"usage": "key_agreement"}, {"usage": "key_agreement", "archive": False}], ids=str
 )
@@ -148,7 +147,6 @@ def test_retirement_leaves_the_key_and_says_so(first, options):
     assert "Removed" not in report
 
 
-@pytest.mark.system
 def test_another_hosts_predecessor_and_successor_are_no_copies_and_are_not_retired(first):
     item = first.declare("www")
     old_id = first.provision()["generated"]["results"][0]["key_id"]
@@ -167,7 +165,6 @@ def test_another_hosts_predecessor_and_successor_are_no_copies_and_are_not_retir
     assert first.has(old_id) and first.has(next_id)
 
 
-@pytest.mark.system
 def test_retirement_of_the_last_user_destroys_the_key(first):
     second, key_id = share(first)
     first.retire()
@@ -175,7 +172,6 @@ def test_retirement_of_the_last_user_destroys_the_key(first):
     assert not first.has(key_id)
 
 
-@pytest.mark.system
 def test_hosts_that_give_a_key_up_at_once_destroy_it(first):
     second, key_id = share(first)
 
@@ -189,7 +185,6 @@ def test_hosts_that_give_a_key_up_at_once_destroy_it(first):
     assert not first.has(key_id)
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("option", [{"state": "absent"}, {"regenerate": "always"}], ids=str)
 def test_key_that_appears_after_the_check_is_not_destroyed(first, option):
     first.declare("www", "signature")
@@ -231,7 +226,6 @@ def copy_token(first):
     return second, key_id
 
 
-@pytest.mark.system
 def test_split_shared_gives_hosts_with_separate_tokens_their_own_keys(first):
     second, key_id = copy_token(first)
     for site in (first, second):
@@ -260,7 +254,6 @@ def test_a_cloned_token_is_a_problem_whose_remedy_works(first, reported):
     assert first.has(key_id) and not first.has(result["generated"]["results"][-1]["key_id"])
 
 
-@pytest.mark.system
 def test_copies_on_separate_tokens_are_both_removed_in_the_end(first):
     second, key_id = copy_token(first)
 
@@ -271,7 +264,6 @@ def test_copies_on_separate_tokens_are_both_removed_in_the_end(first):
     assert not first.has(key_id)
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("options", [{"split_shared": True}, {"usage": "key_agreement"}], ids=str)
 def test_due_key_gets_no_successor_and_the_remedy_works(first, options):
     second, key_id = share(first, **options)
@@ -291,7 +283,6 @@ def test_due_key_gets_no_successor_and_the_remedy_works(first, options):
     assert len(new_ids) == 1 and first.has(new_ids.pop()) and not first.has(key_id)
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("is_key_due", [False, True])
 def test_due_certificate_is_renewed_for_the_same_key(first, monkeypatch, reported, is_key_due):
     # The token's helper process reads the real clock, so the first certificates are issued in the past.
@@ -310,7 +301,6 @@ def test_due_certificate_is_renewed_for_the_same_key(first, monkeypatch, reporte
     assert first.has(key_id)
 
 
-@pytest.mark.system
 def test_request_for_confirmation_announces_the_replacement_to_the_policy(first):
     first.declare("www", "signature", regenerate="always")
     key_id = first.generate()
@@ -329,7 +319,6 @@ def test_request_for_confirmation_announces_the_replacement_to_the_policy(first)
     assert actions == [(None, "replaced", True), ("confirmed", "replaced", False)]
 
 
-@pytest.mark.system
 def test_banned_key_is_replaced(first):
     _second, key_id = share(first)
     first.compromise(key_ids=[key_id])
@@ -338,7 +327,6 @@ def test_banned_key_is_replaced(first):
     assert not first.has(key_id)
 
 
-@pytest.mark.system
 def test_retention_leaves_an_old_key_that_another_host_declares(first):
     first.declare("mail")
     key_id = first.provision()["generated"]["results"][0]["key_id"]
@@ -353,7 +341,6 @@ def test_retention_leaves_an_old_key_that_another_host_declares(first):
     assert first.has(key_id)
 
 
-@pytest.mark.system
 def test_finishing_a_rotation_keeps_an_old_signing_key_that_another_host_declares(first):
     # Unlike the collection's own, this key can be relabelled, so it outlives the switch.
     item = first.declare("www", "signature")
@@ -369,7 +356,6 @@ def test_finishing_a_rotation_keeps_an_old_signing_key_that_another_host_declare
     assert first.has(key_id)
 
 
-@pytest.mark.system
 def test_rolled_back_vault_cannot_tell_that_a_key_is_unshared(first):
     first.declare("www", "signature")
     key_id = first.generate()
@@ -381,7 +367,6 @@ def test_rolled_back_vault_cannot_tell_that_a_key_is_unshared(first):
     assert first.has(key_id)
 
 
-@pytest.mark.system
 def test_host_that_the_inventory_lacks_counts_until_it_is_retired(first):
     second, key_id = share(first)
     first.host.hosts = ["mail1"]
@@ -392,7 +377,6 @@ def test_host_that_the_inventory_lacks_counts_until_it_is_retired(first):
     assert not first.has(key_id)
 
 
-@pytest.mark.system
 def test_keys_from_before_a_rebuild_do_not_count(first):
     _second, key_id = share(first)
     first.retire()
@@ -401,7 +385,6 @@ def test_keys_from_before_a_rebuild_do_not_count(first):
     assert find_users(first, key_id) == {"mail2"}
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("prefixes", [(), ("signing/installed/",)], ids=["1.1.0", "1.0.0"])
 def test_users_of_a_certified_key_are_known_from_earlier_releases(first, prefixes):
     second, key_id, _issuer = share_certified(first)
@@ -411,14 +394,12 @@ def test_users_of_a_certified_key_are_known_from_earlier_releases(first, prefixe
     assert second.remove_alone()["changed"]
 
 
-@pytest.mark.system
 def test_users_of_an_archived_key_are_known_from_earlier_releases(first):
     _second, key_id = share(first, "key_agreement")
     forget_users(first)
     assert find_users(first, key_id) == {"mail1", "mail2"}
 
 
-@pytest.mark.system
 def test_key_that_another_host_has_just_destroyed_counts_as_destroyed(first):
     first.declare("www", "signature")
     key_id = first.generate()

@@ -97,7 +97,6 @@ def test_keys_come_back_from_the_deposit_alone(escrow):
         assert scene.recover(host, request, key_id, f"{number}.key")["changed"]
 
 
-@pytest.mark.system
 def test_a_new_deposit_keeps_the_extended_attributes(escrow):
     escrow.write()
     os.setxattr(escrow.deposit, "user.backup", b"daily")

@@ -96,7 +96,6 @@ class Change:
         assert path.read_bytes() == content
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("merges_first", [True, False])
 @pytest.mark.parametrize("procedure", ["hand_over", "repair", "reshare"])
 def test_shares_of_a_lost_revision_do_not_enter_the_one_with_its_number(tmp_path, procedure, merges_first):
@@ -134,7 +133,6 @@ def test_statements_for_revisions_in_the_backup_are_merged(tmp_path, procedure):
     assert [row["state"] for row in change.complete()["results"]] == ["completed"] * 2
 
 
-@pytest.mark.system
 def test_a_resharing_is_not_merged_in_part(tmp_path):
     """Each new agent signs a takeover for each handover, but releases the shares of both in one statement."""
     change = Change(tmp_path, "reshare")
@@ -151,7 +149,6 @@ def test_a_resharing_is_not_merged_in_part(tmp_path):
     assert [row["state"] for row in change.complete()["results"]] == ["completed"] * 2
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("was_completed", [True, False])
 @pytest.mark.parametrize("procedure", ["reshare", "hand_over", "repair"])
 def test_a_completed_change_is_merged_for_all_keys_but_the_colliding_one(tmp_path, procedure, was_completed):
@@ -178,7 +175,6 @@ def test_a_completed_change_is_merged_for_all_keys_but_the_colliding_one(tmp_pat
     change.assert_recoverable(key_id)
 
 
-@pytest.mark.system
 def test_an_interrupted_move_of_revisions_keeps_their_order(tmp_path):
     change = Change(tmp_path, "hand_over")
     key_id = change.add_key()

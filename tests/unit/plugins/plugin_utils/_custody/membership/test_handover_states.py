@@ -94,7 +94,6 @@ def test_after_a_decline_the_new_agent_gets_no_share(firm, declined, run, check_
     assert "dora" not in list_agents(firm)
 
 
-@pytest.mark.system
 def test_a_decline_is_a_problem_until_the_letter_is_answered_again(firm, officer, pending, declined):
     def answer_again(_problem):
         officer.reply(pending)
@@ -104,7 +103,6 @@ def test_a_decline_is_a_problem_until_the_letter_is_answered_again(firm, officer
     problem_ends.check("handover-declined", run, "have the letter answered again", answer_again)
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("run", [archive, provision])
 def test_a_pending_handover_gives_no_share_and_its_remedy_works(firm, officer, pending, run):
     warnings = join_lines(run(firm)["warnings"])

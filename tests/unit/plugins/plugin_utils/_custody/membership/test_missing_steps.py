@@ -21,7 +21,6 @@ def is_refused(completed):
     return {row["state"] for row in completed["results"]} == {"missing"} and completed["failed"]
 
 
-@pytest.mark.system
 def test_each_state_of_a_new_group(office):
     old, (berta, carl, dora) = office.scene.agents[:3], office.enrol("berta", "carl", "dora")
     group = office.group([berta, carl, dora], 2)

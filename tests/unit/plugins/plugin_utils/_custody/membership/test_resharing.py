@@ -30,7 +30,6 @@ def _office(tmp_path):
     return Office(tmp_path)
 
 
-@pytest.mark.system
 def test_three_generations_with_other_numbers(office):
     first = office.scene.agents
     second = [first[4], *office.enrol("berta", "carl")]
@@ -41,7 +40,6 @@ def test_three_generations_with_other_numbers(office):
     assert office.recover(third[2:6], "replacement")["changed"]
 
 
-@pytest.mark.system
 def test_who_stays_counts_in_the_new_group(office):
     """Its approval has a share for each revision, of the same sealed key."""
     old = office.scene.agents
@@ -50,7 +48,6 @@ def test_who_stays_counts_in_the_new_group(office):
     assert office.recover(new, "replacement")["results"][0]["record"] == 2
 
 
-@pytest.mark.system
 def test_the_old_quorum_still_opens_what_was_archived_before(office):
     """Its shares are the way back, should the new agents fail (docs/reference/agents.md)."""
     old = office.scene.agents
@@ -58,7 +55,6 @@ def test_the_old_quorum_still_opens_what_was_archived_before(office):
     assert office.recover(old[2:], "replacement")["results"][0]["record"] == 1
 
 
-@pytest.mark.system
 def test_live_hosts_archive_nothing_anew(office):
     new = office.enrol("berta", "carl", "dora")
     office.reshare(office.scene.agents[:3], new, 2)
@@ -66,7 +62,6 @@ def test_live_hosts_archive_nothing_anew(office):
     assert not again["changed"] and again["results"][0]["record"] == 2
 
 
-@pytest.mark.system
 def test_a_host_that_archives_anew_meanwhile_does_no_harm(office):
     """Its key has an archive for the new agents, and the old one gets new shares as well."""
     old, new = office.scene.agents[:3], office.enrol("berta", "carl")
@@ -76,7 +71,6 @@ def test_a_host_that_archives_anew_meanwhile_does_no_harm(office):
     assert office.recover(new, "replacement")["changed"]
 
 
-@pytest.mark.system
 def test_each_step_runs_again_without_change_and_changes_nothing_in_check_mode(office):
     old, new = office.scene.agents[2:], office.enrol("berta", "carl")
     group = office.group(new, 2)
@@ -95,7 +89,6 @@ def test_each_step_runs_again_without_change_and_changes_nothing_in_check_mode(o
     assert office.list_objects() == before
 
 
-@pytest.mark.system
 def test_a_frozen_key_stays_frozen_and_the_new_agents_lift_that(office):
     with open_vault({"path": str(office.path)}, False) as vault:
         freezes.freeze(vault, office.key_id, "a test")
@@ -109,7 +102,6 @@ def test_a_frozen_key_stays_frozen_and_the_new_agents_lift_that(office):
     assert office.recover(new[1:], "replacement")["changed"], "the revision of the old group holds nothing back"
 
 
-@pytest.mark.system
 def test_an_agent_of_the_new_group_leaves(office):
     new = office.enrol("berta", "carl", "dora")
     office.reshare(office.scene.agents[:3], new, 2)
@@ -121,7 +113,6 @@ def test_an_agent_of_the_new_group_leaves(office):
     assert office.recover([last, new[2]], "replacement")["changed"]
 
 
-@pytest.mark.system
 def test_agents_work_with_a_copy_while_the_vault_is_in_use(office):
     old, new = office.scene.agents[:3], office.enrol("berta", "carl")
     group = office.group(new, 2)
@@ -138,7 +129,6 @@ def test_agents_work_with_a_copy_while_the_vault_is_in_use(office):
     assert office.recover(new, "replacement")["changed"]
 
 
-@pytest.mark.system
 def test_shares_of_agents_with_post_quantum_keys_have_the_layer_on_their_whole_way(office):
     """A key that was safe from quantum computers stays so: fewer than m shares were anywhere without the layer."""
     old, new = office.scene.agents, office.enrol("berta", "carl", "dora")
@@ -155,7 +145,6 @@ def test_shares_of_agents_with_post_quantum_keys_have_the_layer_on_their_whole_w
     assert office.recover(new, "replacement")["changed"]
 
 
-@pytest.mark.system
 def test_one_agent_alone_and_back(office):
     """With m = 1 all shares are the same."""
     new = office.enrol("berta", "carl")
@@ -177,7 +166,6 @@ def test_one_agent_alone_and_back(office):
     assert office.recover(last[:1], "another")["changed"]
 
 
-@pytest.mark.system
 def test_nothing_counts_before_the_prover_has_proven_it(office):
     old, new = office.scene.agents[:3], office.enrol("berta", "carl", "dora")
     group = office.group(new, 2)

@@ -65,7 +65,6 @@ HONEST = new_shares.reshare
 LIES = [make_for_another_secret, make_one_that_does_not_fit, tell_one_something_else, exchange_values]
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("lie", LIES)
 def test_a_lying_recipient_is_found_out(office, monkeypatch, lie):
     """Nothing changes; the old agents open the key; and with another recipient it works."""

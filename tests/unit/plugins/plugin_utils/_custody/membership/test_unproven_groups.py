@@ -37,7 +37,6 @@ def test_the_audit_says_what_is_not_proven(office):
     assert not find()
 
 
-@pytest.mark.system
 def test_it_says_who_has_not_taken_over(office):
     """The prover came too early: it hears that, and the audit does not ask for it again."""
     old, (berta, carl, dora) = office.scene.agents[:3], office.enrol("berta", "carl", "dora")
@@ -58,7 +57,6 @@ def test_it_says_who_has_not_taken_over(office):
     assert not office.find_unproven()
 
 
-@pytest.mark.system
 def test_a_proven_group_stays_proven_when_its_agents_change(office):
     """The recipient stays, another agent gets a successor, and the group of today gets another key."""
     old = office.scene.agents[:3]
@@ -76,7 +74,6 @@ def test_a_proven_group_stays_proven_when_its_agents_change(office):
     assert not office.find_unproven()
 
 
-@pytest.mark.system
 def test_a_group_that_gets_its_former_agents_back_is_unproven_until_then(office, monkeypatch):
     first, second = office.scene.agents, office.enrol("berta", "carl")
     office.reshare(first[:3], second, 2)

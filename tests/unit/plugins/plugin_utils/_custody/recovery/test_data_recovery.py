@@ -83,7 +83,6 @@ def last_event(case: Case) -> Event:
         return event_log.verify(vault).events[-1]
 
 
-@pytest.mark.system
 def test_all_generations_open_from_memory_into_a_sealed_folder(case: Case) -> None:
     request_id = case.ask()
     case.approve(request_id)
@@ -236,7 +235,6 @@ LIES: list[dict] = [
 ]
 
 
-@pytest.mark.system(except_first=2)
 @pytest.mark.parametrize("lie", LIES)
 def test_a_lying_host_writes_nothing_into_the_log(case: Case, lie: dict) -> None:
     def lies(step: str, results: object, relay: object) -> tuple:
@@ -310,7 +308,6 @@ def test_another_summary_than_the_logs_is_told(case: Case) -> None:
     assert case.recover(request_id)["warnings"] == []
 
 
-@pytest.mark.system
 def test_a_folder_outlives_the_key_that_sealed_it(case: Case, monkeypatch: pytest.MonkeyPatch) -> None:
     """The requester's key is rotated. By the log the folder is still the true one; nobody else's is."""
     request_id = case.ask()
@@ -345,7 +342,6 @@ def test_a_folder_outlives_the_key_that_sealed_it(case: Case, monkeypatch: pytes
     problem_ends.check("summary-not-in-log", run, "new request", request_again)
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("how", ["written", "replaced", "mail"])
 def test_a_source_that_changes_before_it_is_sealed_is_told(
     case: Case, monkeypatch: pytest.MonkeyPatch, how: str
@@ -383,7 +379,6 @@ def test_a_source_that_changes_before_it_is_sealed_is_told(
     assert not sealed_directory.verify(str(case.folder), None).problems
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("agents", [(0, 2), (0,), (1, 1)])
 def test_the_log_names_nobody_who_has_not_approved(case: Case, agents: tuple[int, ...]) -> None:
     def lies(step: str, results: object, relay: object) -> tuple:
@@ -529,7 +524,6 @@ def test_a_request_of_another_host_or_time_opens_nothing(case: Case, monkeypatch
         case.recover(request_id)
 
 
-@pytest.mark.system(except_first=3)
 @pytest.mark.parametrize(
     "change",
     [
@@ -614,7 +608,6 @@ def test_the_report_is_none_of_the_other_files(case: Case) -> None:
     assert not list(case.worker.folder.glob("state/data/*"))
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("how", ["full", "taken"])
 def test_an_obstacle_of_the_host_seals_nothing(case: Case, monkeypatch: pytest.MonkeyPatch, how: str) -> None:
     """A full disk, a file that another process wrote: the same work gives all later."""
@@ -682,7 +675,6 @@ def _held_up(case: Case, tmp_path: Path) -> Iterator[Path]:
     os.waitpid(process, 0)
 
 
-@pytest.mark.system
 def test_no_run_works_beside_one_that_lost_its_controller(
     case: Case, held_up: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -738,7 +730,6 @@ def test_the_same_places_in_another_spelling_are_the_same(case: Case) -> None:
         case.recover(request_id, **options)
 
 
-@pytest.mark.system
 def test_what_this_work_did_not_make_is_not_signed(case: Case, monkeypatch: pytest.MonkeyPatch) -> None:
     evidence, options = case.worker.folder / "evidence", case.options()
     pem = (case.certificates / "old.pem").read_text()
@@ -799,7 +790,6 @@ def test_what_this_work_did_not_make_is_not_signed(case: Case, monkeypatch: pyte
     }
 
 
-@pytest.mark.system
 def test_a_directory_sealed_without_nameless_files_verifies(case: Case, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delattr("os.O_TMPFILE", raising=False)
     request_id = case.ask()

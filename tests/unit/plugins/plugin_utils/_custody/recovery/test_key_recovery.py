@@ -62,7 +62,6 @@ def test_a_request_made_after_archiving_is_no_new_revision_but_a_certificate_is(
     assert not scene.archive(host)["changed"]
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize(("usage", "algorithm"), KEYS)
 def test_a_lost_key_comes_back(scene: story.Scene, usage: str, algorithm: str) -> None:
     host = scene.machine("mail1")

@@ -31,9 +31,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.de
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import der
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file as key_file
 
-pytestmark = pytest.mark.system
-
-
 Keys = dict[str, CertifiedKey]
 CONTENT = b"Content-Type: text/plain\r\n\r\nThe contract is signed.\r\n"
 GENERATIONS = ("rsa", "ec", "kem768", "kem1024", "renewed")

@@ -83,7 +83,6 @@ def test_the_inventory_names_the_sources(location: dict, on_controller: list[str
     assert files == chain_files.ChainFiles(on_controller, [*on_host, "/a.pem", "/b.chain", "/b.crt"])
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("is_chain_known", [True, False])
 def test_a_combined_file_is_recovered_with_its_chain_or_a_warning(tmp_path: Path, is_chain_known: bool) -> None:
     scene = story.create_scene(tmp_path)

@@ -163,7 +163,6 @@ def test_the_honest_way_gives_the_key_into_a_file(owner):
     assert back.private_numbers() == owner.key.private_numbers()
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("owner", ["files", "cards"], indirect=True)
 def test_a_new_group_needs_wrapping_certificates(owner, tmp_path):
     """Its agents get the session key wrapped anew, and the new ones alone give the key back."""
@@ -201,7 +200,6 @@ FORGERIES = {
 FORGED = [(how, agents) for agents in ("files", "cards") for how in FORGERIES]
 
 
-@pytest.mark.system(except_first=3)
 @pytest.mark.parametrize(("how", "owner"), FORGED, indirect=["owner"])
 def test_a_forged_share_with_somebody_elses_value_opens_nothing(how, owner):
     """The oracle attack: the agents are to open the victim's session key for the forger's own request."""

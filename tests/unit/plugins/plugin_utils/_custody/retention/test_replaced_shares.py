@@ -153,7 +153,6 @@ def test_agents_who_were_lost_and_the_messages_that_replaced_them(tmp_path):
     recover(office, successor, helper)
 
 
-@pytest.mark.system
 def test_a_whole_group_that_was_replaced(tmp_path):
     """Its shares were made anew, and lie in many statements. Two of the three new agents suffice."""
     office = Office(tmp_path)

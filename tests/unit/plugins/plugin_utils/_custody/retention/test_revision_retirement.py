@@ -140,7 +140,6 @@ def test_nothing_is_retired_before_the_key_is_archived_again(firm, officer, cloc
     assert firm.count_first_shares() == 3
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("lose", [lose_two, lose_all])
 def test_without_the_approval_of_an_old_agent_it_waits_exactly_14_days(firm, officer, clock, lose):
     lose(firm)
@@ -220,7 +219,6 @@ def test_the_letter_shows_whose_shares_go_and_how_to_object(firm, officer):
     assert "--decline REASON" in shown
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("name", ["carl", "anna"], ids=["remaining", "lost"])
 def test_an_objection_extends_the_wait_to_28_days(firm, officer, clock, name):
     lose_two(firm)
@@ -261,7 +259,6 @@ def test_an_objection_that_is_read_after_the_14_days_still_counts(firm, officer,
     assert firm.count_first_shares() == 3
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("is_approval_read", [True, False])
 def test_an_agent_can_object_after_approving(firm, officer, clock, is_approval_read):
     lose_two(firm)
@@ -289,7 +286,6 @@ def test_a_new_agent_who_declines_does_not_extend_the_wait(firm, officer):
     assert read_retirement(firm)["objection"] is None
 
 
-@pytest.mark.system
 def test_agents_who_are_not_lost_are_put_back_as_the_objection_advises(firm, officer, clock, waiting):
     assert "put them back into the inventory" in join_lines(object_to(officer, "anna")["lines"])
     clock.advance(days=1)
@@ -371,7 +367,6 @@ def reshare(firm):
     firm.successors = {"anna": "gina", "ben": "emil", "carl": "finn"}
 
 
-@pytest.mark.system
 @pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("days", [5, 14], ids=["during", "after"])
 @pytest.mark.parametrize("change", [hand_over, repair, reshare])
@@ -426,7 +421,6 @@ def test_the_key_can_be_destroyed_afterwards(firm, officer, retired):
     assert_clean(firm, officer)
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("lose", [lose_two, lose_all])
 def test_a_destruction_that_was_requested_before_the_retirement_is_carried_out(firm, officer, clock, lose):
     lose(firm)
@@ -590,7 +584,6 @@ def test_shares_with_the_post_quantum_layer_are_verified_and_destroyed(people, c
 # Check mode, interruptions and backups
 
 
-@pytest.mark.system
 def test_check_mode_changes_nothing_at_any_step(firm, officer, clock):
     def predict():
         before = firm.read_all()
@@ -612,7 +605,6 @@ def test_check_mode_changes_nothing_at_any_step(firm, officer, clock):
     assert "Destroyed the shares" in predict()
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("destroyed", [0, 1, 2, 3])
 def test_an_interrupted_destruction_is_completed_by_the_next_run(firm, officer, clock, waiting, destroyed):
     destroy = SqliteVault._destroy
@@ -771,7 +763,6 @@ def test_a_forged_mark_does_not_take_the_decision_from_the_real_agents(firm):
     assert firm.recover(firm.path, "mail1", ["anna", "ben"])
 
 
-@pytest.mark.system
 def test_repeated_objections_extend_the_wait_once(firm, officer, clock, waiting):
     for name in ("anna", "ben", "anna"):
         clock.advance(days=9)

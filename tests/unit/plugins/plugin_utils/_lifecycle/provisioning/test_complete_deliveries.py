@@ -83,7 +83,6 @@ def station(scene: story.Scene) -> Station:
     return Station(scene)
 
 
-@pytest.mark.system
 def test_the_vault_adds_old_certificates_and_the_chain_of_a_replaced_ca(station: Station) -> None:
     station.certify("new")
     station.drop_chain()

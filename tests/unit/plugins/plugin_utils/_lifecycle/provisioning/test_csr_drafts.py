@@ -103,7 +103,6 @@ def test_no_drafts_unless_every_issuer_is_a_file_ca_on_the_controller(issuer):
     assert csr_drafts.suit_issuers([local]) and not csr_drafts.suit_issuers([local, {"issuer": issuer}])
 
 
-@pytest.mark.system
 def test_a_first_provision_takes_at_most_three_calls_after_the_observation(site):
     first = site.provision(site.mail, site.www)
     assert 0 < len(site.host.calls) <= 4 and len(site.list_receipts()) == 1
@@ -134,13 +133,11 @@ def test_a_receipt_that_cannot_be_written_is_the_cause_and_stops_only_its_key(si
     assert site.provision(site.mail, site.www)["changed"] and Path(site.mail["certificate"]).exists()
 
 
-@pytest.mark.system
 def test_a_signing_key_takes_at_most_two_calls_after_the_observation(site):
     site.provision(site.www)
     assert 0 < len(site.host.calls) <= 3 and Path(site.www["certificate"]).exists()
 
 
-@pytest.mark.system
 @pytest.mark.parametrize(("names", "calls"), [(["www"], 5), (["www", "mail"], 6)])
 def test_the_calls_of_a_rotation(site, names, calls):
     items = [getattr(site, name) for name in names]
@@ -183,7 +180,6 @@ def test_a_rotation_that_is_killed_after_any_write_is_completed_by_the_next_run(
     assert 0 < calls <= 6
 
 
-@pytest.mark.system
 def test_receipt_and_csr_are_written_if_the_issuer_fails(site, monkeypatch):
     def refuse(*_arguments):
         raise IssuerRefused("the CA is out of order")
@@ -195,7 +191,6 @@ def test_receipt_and_csr_are_written_if_the_issuer_fails(site, monkeypatch):
     assert not Path(site.mail["certificate"]).exists()
 
 
-@pytest.mark.system
 def test_a_csr_that_cannot_be_written_stops_only_its_key(site):
     site.before_call(3, lambda: Path(site.www["request"]["path"]).write_text("something else"))
     with pytest.raises(FileError, match="it is not overwritten"):
@@ -203,7 +198,6 @@ def test_a_csr_that_cannot_be_written_stops_only_its_key(site):
     assert Path(site.mail["certificate"]).exists() and not Path(site.www["certificate"]).exists()
 
 
-@pytest.mark.system
 def test_the_draft_of_a_key_that_was_replaced_meanwhile_is_not_written(site):
     other = site.estate.item("other", algorithm="ec-p256")
     site.provision(other)

@@ -50,7 +50,6 @@ MISTAKES = {
 }
 
 
-@pytest.mark.system(except_first=2)
 @pytest.mark.parametrize("name", MISTAKES)
 def test_only_the_key_with_a_mistake_is_not_generated(host, name):
     request, options, message = MISTAKES[name]
@@ -83,7 +82,6 @@ def list_keys(host):
     return sorted(path.stem for path in host.folder.glob("*.key"))
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize(
     ("options", "message"),
     [
@@ -101,7 +99,6 @@ def test_the_host_finds_mistakes_in_a_csr_without_an_issuer(host, options, messa
     assert (host.folder / "good.csr").exists()
 
 
-@pytest.mark.system
 def test_a_key_is_not_replaced_if_its_csr_could_not_be_written(host):
     provision(host, build_item(host, "www"))
     before = (host.folder / "www.key").read_bytes()
@@ -110,7 +107,6 @@ def test_a_key_is_not_replaced_if_its_csr_could_not_be_written(host):
     assert (host.folder / "www.key").read_bytes() == before
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize(
     ("rule", "value"),
     [
@@ -125,7 +121,6 @@ def test_no_key_is_generated_for_a_csr_that_the_policy_forbids(host, rule, value
     assert list_keys(host) == ["good"]
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize(
     ("option", "file", "generated"),
     [
@@ -149,7 +144,6 @@ def test_no_key_is_generated_for_the_file_of_another_item(host, option, file, ge
     assert (host.folder / "good.pem").exists()
 
 
-@pytest.mark.system
 def test_keys_may_share_a_file_that_is_only_read_and_a_new_directory(host):
     shared = {"certificate": str(host.folder / "chain.pem")}
     without_csr = {"key": str(host.folder / "a/b/c/plain.key"), "usage": "signature"}
@@ -158,7 +152,6 @@ def test_keys_may_share_a_file_that_is_only_read_and_a_new_directory(host):
     assert list_keys(host) == ["first", "second"]
 
 
-@pytest.mark.system
 def test_a_key_is_generated_only_once_its_possession_is_right(host):
     provision(host, build_item(host, "signer"), build_item(host, "other"), issuer="self_signed")
 
@@ -179,7 +172,6 @@ def test_a_key_is_generated_only_once_its_possession_is_right(host):
     assert (host.folder / "mail.csr").exists()
 
 
-@pytest.mark.system
 def test_a_decryption_key_without_a_subject_is_not_generated_on_a_token(tmp_path):
     site = TokenSite(tmp_path)
     del site.item["request"]["subject"]
@@ -191,7 +183,6 @@ def test_a_decryption_key_without_a_subject_is_not_generated_on_a_token(tmp_path
     assert (tmp_path / "good.key").exists()
 
 
-@pytest.mark.system
 def test_the_policy_judges_the_key_usage_of_the_declared_algorithm(host):
     policy = {"usages": {"key_transport": {"certificate_forbidden_key_usage": ["dataEncipherment"]}}}
     options = {"usage": "key_transport", "archive": False}

@@ -63,7 +63,6 @@ def site(tmp_path: Path) -> Site:
     return site
 
 
-@pytest.mark.system(except_first=2)
 @pytest.mark.parametrize("passphrase", [None, removal_site.PASSWORD], ids=["plain", "encrypted"])
 @pytest.mark.parametrize("module", WRITERS)
 def test_an_unarchived_decryption_key_is_not_overwritten(site, module, passphrase):
@@ -75,7 +74,6 @@ def test_an_unarchived_decryption_key_is_not_overwritten(site, module, passphras
     assert key.read_bytes() == before
 
 
-@pytest.mark.system(except_first=2)
 @pytest.mark.parametrize("module", WRITERS)
 def test_the_same_options_write_to_a_free_path(site, module):
     site.generate()

@@ -30,9 +30,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors impo
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.pkcs12 import export_profiles, pkcs12_keys
 
-pytestmark = pytest.mark.system
-
-
 PASSWORD = "a password of tests"
 PASSIN = ("-passin", f"pass:{PASSWORD}")
 

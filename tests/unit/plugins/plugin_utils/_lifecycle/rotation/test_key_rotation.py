@@ -277,7 +277,6 @@ def announced(rotated: RotationHost, folder: Path, item: dict) -> tuple[dict, li
     return result, sorted(path.name for path in folder.glob(f"*.{old}"))
 
 
-@pytest.mark.system(except_first=2)
 @pytest.mark.parametrize(
     ("bound", "usage", "stays"),
     [

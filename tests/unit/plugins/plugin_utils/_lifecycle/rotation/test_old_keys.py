@@ -112,7 +112,6 @@ def test_a_key_stays_while_its_successor_cannot_get_its_attributes(site, monkeyp
     assert os.getxattr(site.keys[0]["key"], "user.reader") == b"app"
 
 
-@pytest.mark.system
 def test_a_signing_key_on_a_token_is_kept_on_request(site):
     site.use_token()
     site.declare(usage="signature", old_keys="keep", destroy_unarchived=True)

@@ -123,7 +123,6 @@ def _advance(monkeypatch):
     return lambda days: monkeypatch.setattr(times, "now", partial(start.__add__, datetime.timedelta(days=days)))
 
 
-@pytest.mark.system
 def test_due_keys_are_rotated_in_one_task_and_check_mode_predicts_it(site, advance):
     items = [site.item("www"), site.item("mail", usage="key_agreement"), site.item("same", reuse_key=True)]
     site.provision(*items)
@@ -146,7 +145,6 @@ def test_due_keys_are_rotated_in_one_task_and_check_mode_predicts_it(site, advan
     assert site.rotate(*items)["outcomes"] == {} and not site.roles.changed
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("check_mode", [False, True])
 @pytest.mark.parametrize("fault", ["ca", "damaged key", "copy"])
 def test_one_keys_problem_costs_nothing_and_does_not_block_the_others(site, fault, check_mode):
@@ -167,7 +165,6 @@ def test_one_keys_problem_costs_nothing_and_does_not_block_the_others(site, faul
     assert site.count_issued() == (2 if check_mode else 3)
 
 
-@pytest.mark.system
 def test_a_scheduled_job_reports_each_key(site, tmp_path):
     """With the real playbook and callback."""
     good, bad, idle = site.item("good"), site.item("bad"), site.item("idle")
@@ -215,7 +212,6 @@ def test_provisioning_generates_no_key_whose_certificate_it_could_not_store(site
     assert (site.list_files(), site.count_issued()) == (["good.csr", "good.key", "good.pem"], 1)
 
 
-@pytest.mark.system
 def test_a_short_item_gets_its_directories_its_certificate_and_a_successor(site):
     top = site.host.folder / "app"
     certificate = top / "certs" / "www.pem"
@@ -241,7 +237,6 @@ def test_a_short_item_gets_its_directories_its_certificate_and_a_successor(site)
     assert new.subject.rfc4514_string() == "CN=www.example.com"
 
 
-@pytest.mark.system
 def test_a_new_combined_file_is_staged_and_published_below_missing_directories(site):
     top = site.host.folder / "proxy" / "conf"
     path = str(top / "live" / "certs" / "www.pem")
@@ -465,7 +460,6 @@ def test_a_later_run_does_not_split_a_shared_key(site, advance):
     assert read_id(copy) == shared_id and not os.path.exists(f"{copy['key']}.next")
 
 
-@pytest.mark.system
 def test_a_run_that_is_overtaken_between_any_two_calls_raises_no_alarm(site):
     item = site.item("mail", usage="key_agreement")
     site.provision(item)
@@ -507,7 +501,6 @@ def test_a_successor_from_before_the_theft_is_not_used(site):
     assert any("older than the ban" in warning for warning in site.roles.warnings)
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("action", ["reload", "restart"])
 @pytest.mark.parametrize("reuse_key", [False, True])
 def test_a_rejected_certificate_is_rolled_back_and_not_ordered_again(site, advance, action, reuse_key):
@@ -549,7 +542,6 @@ def test_a_service_that_we_left_failed_is_not_taken_for_stopped(site):
     assert (service.state, service.served) == ("active", [read_certificate(item)])
 
 
-@pytest.mark.system
 def test_a_service_that_exits_late_gets_its_old_key_back(site):
     item = site.item("www", restart=["web"])
     service = site.start(item)
@@ -566,7 +558,6 @@ def test_a_service_that_exits_late_gets_its_old_key_back(site):
     assert (read_id(item), service.state, site.roles.pauses) == (old_id, "active", [10, 10])
 
 
-@pytest.mark.system
 def test_the_old_key_is_kept_until_a_reloading_unit_has_been_notified(site):
     item = site.item("www", reload=["web"])
     service = site.start(item)
@@ -595,7 +586,6 @@ def test_a_service_that_was_stopped_stays_stopped_and_its_key_is_rotated(site):
     assert "verify.command was not run" in unverified and "the old key stays" in kept
 
 
-@pytest.mark.system
 def test_a_port_that_answers_is_verified_although_its_service_is_stopped(site):
     with socket.socket() as server:
         server.bind(("127.0.0.1", 0))
@@ -611,7 +601,6 @@ def test_a_port_that_answers_is_verified_although_its_service_is_stopped(site):
     assert result["error_class"] == "ServiceError" and "name the service that uses this port" in result["msg"]
 
 
-@pytest.mark.system
 def test_a_failing_verify_command_restores_the_key(site, tmp_path):
     healthy = tmp_path / "healthy"
     healthy.touch()
@@ -624,7 +613,6 @@ def test_a_failing_verify_command_restores_the_key(site, tmp_path):
     assert list_outcomes(site.replace(item)) == {"www": "rotated"}
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize(
     ("situation", "reason"), [("stolen", "banned"), ("expired", "has expired"), ("decrypts", "only signing keys")]
 )
@@ -653,7 +641,6 @@ def test_what_must_not_come_back_is_not_restored_and_stays_pending(site, advance
     assert service.served == [read_certificate(item)] and site.count_issued() == 2
 
 
-@pytest.mark.system
 def test_one_rejected_key_does_not_keep_the_others_of_its_service_from_renewal(site):
     items = [site.item(f"site{number}", reload=["web"]) for number in range(4)]
     service = site.start(*items)
@@ -726,7 +713,6 @@ def test_two_keys_never_get_the_same_successor(site):
     assert "need different directories" in result["msg"] and site.count_issued() == 2
 
 
-@pytest.mark.system
 def test_an_unknown_service_fails_only_its_key_and_restores_nothing(site):
     good, bad = site.item("good", reload=["web"]), site.item("bad", reload=["web"])
     site.start(good, bad)
@@ -759,7 +745,6 @@ def buy_certificate(site, item, *options, csr=None):
     return path, x509.load_pem_x509_certificate(path.read_bytes())
 
 
-@pytest.mark.system
 def test_a_bought_certificate_is_installed_for_a_reused_key_and_survives_a_rollback(site, advance):
     item = site.item("www", reuse_key=True, reload=["web"])
     service = site.start(item)
@@ -781,7 +766,6 @@ def test_a_bought_certificate_is_installed_for_a_reused_key_and_survives_a_rollb
     assert not site.rotate(item)["changed"]
 
 
-@pytest.mark.system
 def test_a_bought_certificate_is_archived_before_it_is_due_and_without_a_csr(site):
     item = site.item("mail", usage="key_agreement", reuse_key=True)
     site.provision(item)
@@ -884,7 +868,6 @@ def test_a_key_that_stops_a_part_of_its_unit_is_rolled_back(site):
     assert read_id(item) == old_id and cluster.served == [read_certificate(item)]
 
 
-@pytest.mark.system
 def test_a_part_that_was_left_down_is_awaited_in_later_runs(site):
     item = site.item("db", restart=["db"])
     cluster = start_postgresql(site, item)

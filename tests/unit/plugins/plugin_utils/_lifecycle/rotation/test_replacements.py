@@ -26,7 +26,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats imp
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import der
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued, issuing
 
-pytestmark = pytest.mark.system
 NAMES = ["DNS:shop.example.com", "DNS:www.example.com"]
 #: The first certificate lasts 90 days. It is due after 60 and overdue after 75.
 DUE = 61

@@ -60,7 +60,6 @@ def switched(rotated: RotationHost, name: str = "tls") -> dict:
     return item
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("ending", ["2026112212000000", "0123456789abcdef"])
 def test_a_key_that_is_only_named_like_an_old_one_stays(rotated: RotationHost, ending: str) -> None:
     """A CA's key with a date behind its name, and a note."""
@@ -75,7 +74,6 @@ def test_a_key_that_is_only_named_like_an_old_one_stays(rotated: RotationHost, e
     assert (ca.read_bytes(), note.read_text()) == (before, "a note")
 
 
-@pytest.mark.system
 def test_a_key_that_no_rotation_here_has_noted_stays(rotated: RotationHost) -> None:
     rotated.rotate()
     notes = (rotated.host.folder / "state" / "replaced").iterdir()
@@ -160,7 +158,6 @@ def test_the_certificate_of_a_destroyed_key_still_verifies(rotated: RotationHost
     assert b"Verified OK" in story.openssl("dgst", "-sha256", *checked)
 
 
-@pytest.mark.system
 def test_no_moment_that_has_not_come(rotated: RotationHost) -> None:
     with pytest.raises(OptionError, match="is in the future"):
         rotated.plan(before=times.format_time(times.now() + datetime.timedelta(minutes=5)))
@@ -181,7 +178,6 @@ def test_the_new_key_belongs_to_whom_the_old_one_did(rotated: RotationHost) -> N
     assert path.read_bytes() != rotated.made["mail"][0]
 
 
-@pytest.mark.system
 def test_a_service_still_reads_the_new_key_and_its_certificate(rotated: RotationHost) -> None:
     """Through an access control list, which no mode tells."""
     for name in ("mail.key", "mail.pem"):
@@ -229,7 +225,6 @@ MALFORMED: list[dict] = [
 ]
 
 
-@pytest.mark.system
 def test_a_malformed_answer_is_an_error_of_its_own(rotated: RotationHost) -> None:
     switched(rotated)
     before = events(rotated)

@@ -88,7 +88,6 @@ def unusable_key():
         yield
 
 
-@pytest.mark.system
 def test_old_token_key_and_its_csr_are_removed_only_if_the_new_key_works(host):
     old_id, new_id = prepare_token_key(host)
     csr = host.machine.folder / "www.csr"
@@ -122,7 +121,6 @@ def count_object_reads(directory, size):
     return counter.stat().st_size
 
 
-@pytest.mark.system
 def test_the_reads_of_a_token_grow_no_faster_than_its_rotated_keys(tmp_path):
     assert count_object_reads(tmp_path / "many", 6) <= 3 * count_object_reads(tmp_path / "few", 2)
 
@@ -137,7 +135,6 @@ def test_finishing_completes_a_token_switch_that_stopped_before_destroying_the_o
     assert has(host, new_id) and not has(host, old_id)
 
 
-@pytest.mark.system
 def test_old_token_key_is_kept_without_a_record_of_its_replacement(host):
     old_id, _new_id = prepare_token_key(host)
     rotate(host)
@@ -146,7 +143,6 @@ def test_old_token_key_is_kept_without_a_record_of_its_replacement(host):
     assert has(host, old_id)
 
 
-@pytest.mark.system
 def test_copy_of_a_token_key_is_refused_as_its_successor(host):
     generate(host.machine, host.key("www", sealed=False, **SIGNING))
     host.store.python(COPY_KEY, library=host.store.library, pin=host.pin)
@@ -154,7 +150,6 @@ def test_copy_of_a_token_key_is_refused_as_its_successor(host):
         rotate(host)
 
 
-@pytest.mark.system
 def test_refused_key_file_stops_the_switch_before_a_token_is_changed(host):
     prepare_token_key(host)
     path = host.machine.folder / "mail.key"

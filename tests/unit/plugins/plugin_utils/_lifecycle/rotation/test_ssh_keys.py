@@ -73,7 +73,6 @@ class SshSite(Bench):
         key_restore.restore(FileRestore(), paths, str(self.host.folder / "state"))
 
 
-@pytest.mark.system
 def test_the_successor_of_an_encrypted_key_is_encrypted_with_its_passphrase(tmp_path):
     site = SshSite(tmp_path, passphrase=PASSPHRASE)
 
@@ -115,7 +114,6 @@ def test_a_rollback_restores_the_public_file_and_the_next_run_switches_again(tmp
     assert site.read_key_id() == new_id and site.is_pair()
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("killed", ["switch", "restore"])
 def test_the_next_run_leaves_a_matching_public_file_after_a_kill_at_any_write(tmp_path, killed):
     site = SshSite(tmp_path)
@@ -136,7 +134,6 @@ def test_the_next_run_leaves_a_matching_public_file_after_a_kill_at_any_write(tm
     assert number > 4
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("has_public_file", [True, False])
 def test_the_public_file_alone_keeps_an_old_rsa_key_in_pem(tmp_path, has_public_file):
     site = SshSite(tmp_path, "-t", "rsa", "-b", "2048", "-m", "PEM")

@@ -146,7 +146,6 @@ def locate(estate, item):
     return {**paths, "request": item["request"]["path"]}, str(estate.host.folder / "state")
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("form", ["separate", "combined", "keystore"])
 def test_a_certificate_that_comes_alone_keeps_the_chain(estate, form):
     item = plant(estate, form)
@@ -157,7 +156,6 @@ def test_a_certificate_that_comes_alone_keeps_the_chain(estate, form):
     assert is_pair(item) and chain[1:] == pem.read_contents(estate.authority.certificate.read_bytes(), pem.CERTIFICATE)
 
 
-@pytest.mark.system
 def test_the_chain_of_another_key_with_the_same_name_is_dropped_if_an_own_root_has_issued(estate, tmp_path):
     item = plant(estate)
     (tmp_path / "new").mkdir()
@@ -197,7 +195,6 @@ def test_the_inspection_describes_chain_and_successor(estate, tmp_path):
     assert row["next_issuer_id"] == key_options([item], "key_rotation", estate.issuer)[0]["issuer_id"]
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("variant", ["rsa", "der", "encrypted", "combined"])
 def test_a_tls_key_stays_traditional_and_is_destroyed_in_its_turn(estate, variant):
     item = plant(estate, "combined" if variant == "combined" else "traditional", RSA if variant == "rsa" else EC)
@@ -340,7 +337,6 @@ def test_obstacles_are_known_without_a_successor_and_in_check_mode(estate, monke
     assert "would be lost" in inspect(estate, item)["obstacle"]
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("form", FORMS)
 def test_a_restore_brings_back_the_files_and_keeps_the_successor(estate, form):
     item = plant(estate, form)
@@ -370,7 +366,6 @@ def test_a_restore_brings_back_the_files_and_keeps_the_successor(estate, form):
     assert estate.switch(item) == [] and is_pair(item) and inspect(estate, item)["key_id"] == next_id
 
 
-@pytest.mark.system
 @pytest.mark.full(except_first=1)
 @pytest.mark.parametrize(("form", "sequel"), [("combined", "switch"), ("link", "switch"), ("rotation_dir", "restore")])
 def test_the_next_run_ends_cleanly_after_a_killed_restore(estate, form, sequel):
@@ -414,7 +409,6 @@ def test_a_csr_that_only_one_of_the_keys_has_stays_with_it(estate):
         assert read_files(estate).keys() == names
 
 
-@pytest.mark.system
 def test_what_is_not_restored(estate):
     item = plant(estate)
     suffix = key_id(Path(item["key"]))[:16]
@@ -445,7 +439,6 @@ def test_what_is_not_restored(estate):
         key_restore.find_previous(FileRestore(), *locate(estate, mail))
 
 
-@pytest.mark.system
 def test_a_token_key_that_cannot_be_relabelled_has_an_obstacle(tmp_path):
     host = token_scene.Host(story.Scene(tmp_path), "mail1", ("ops",))
     keys = [
@@ -459,7 +452,6 @@ def test_a_token_key_that_cannot_be_relabelled_has_an_obstacle(tmp_path):
     assert "cannot be relabelled" in rows[0]["obstacle"] and rows[1]["obstacle"] is None
 
 
-@pytest.mark.system
 def test_a_successor_that_cannot_be_relabelled_is_removed_with_its_own_item(tmp_path):
     host = token_scene.Host(story.Scene(tmp_path), "mail1", ("ops",))
     options = {"pin": host.pin, "usage": "key_agreement", "algorithm": "ec-p256", "archive": False}

@@ -68,7 +68,6 @@ def test_a_tls_key_that_is_declared_to_decrypt_is_a_finding(audit, tmp_path):
     assert list_ids(audit({"web1": discovering.look(tmp_path)}, declared=declared)) == ["KL008"]
 
 
-@pytest.mark.system
 def test_keys_that_live_in_a_combined_file_or_a_keystore(audit, tmp_path):
     """The keystore's certificate is encrypted, so only the declared passphrase shows it."""
     searched = tmp_path / "etc"

@@ -37,7 +37,6 @@ def run_python(mode: str, program: str, directory: Path) -> subprocess.Completed
     return subprocess.run(command, env=environment, cwd=directory, capture_output=True, text=True, check=False)
 
 
-@pytest.mark.system
 @pytest.mark.needs("debian-mirror", "patchelf")
 @pytest.mark.parametrize(("mode", "expected"), [("enabled", []), ("disabled", []), ("bypassed", ["KL057"])])
 def test_the_mode_of_a_real_provider_is_reported(audit, tmp_path, mode, expected):

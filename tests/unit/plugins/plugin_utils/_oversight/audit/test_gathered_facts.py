@@ -192,7 +192,6 @@ _RESULT = st.fixed_dictionaries(
 )
 
 
-@pytest.mark.system
 @settings(max_examples=soak.times(8, 400), deadline=None, suppress_health_check=list(HealthCheck))
 @given(_RESULT | _JSON, _RESULT | _JSON)
 def test_whatever_a_host_sends_no_other_host_loses_a_finding(sent, of_tokens):
@@ -225,7 +224,6 @@ def _places(value, path=()):
         yield from _places(inner, (*path, name))
 
 
-@pytest.mark.system
 def test_whatever_one_host_sends_the_others_are_audited(audit, vault):
     key = made.new_key()
     receipt = archive(vault, key)

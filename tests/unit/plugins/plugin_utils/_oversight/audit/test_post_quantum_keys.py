@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors impo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import post_quantum
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.report.audit_cbom import build_cbom
 
-pytestmark = pytest.mark.system
+pytestmark = pytest.mark.needs("openssl-3.6")
 
 
 PASSPHRASE = "made for this test"

@@ -139,7 +139,6 @@ def test_a_separate_chain_is_adopted_and_a_file_with_other_blocks_is_no_copy(etc
     assert (item["certificate"], item["chain"]) == (str(pair.certificate), f"{etc}/chain.pem") and "leaf" not in item
 
 
-@pytest.mark.system
 def test_keystores_that_provision_would_refuse(etc, tmp_path):
     for name, extensions, more in (
         ("mail", ["keyUsage=keyAgreement"], []),
@@ -170,7 +169,6 @@ def test_a_keystore_with_an_empty_password_gets_the_command_that_sets_one(etc, o
             key_files.read_facts(str(open_keystore), passphrase)
 
 
-@pytest.mark.system
 def test_the_advised_command_makes_a_keystore_with_an_empty_password_adoptable(etc, open_keystore):
     (reason,) = adopt(etc)["not_adopted"]
     command = shlex.split(reason.partition("set one with ")[2].partition(" FILE")[0])
@@ -198,7 +196,6 @@ def test_a_combined_file_keeps_other_files_out_of_its_directory(etc, ca, tmp_pat
     assert item["rotation_dir"] == os.path.dirname(item["request"]["path"]) != str(etc)
 
 
-@pytest.mark.system
 def test_keystores_and_passwords(etc):
     secret = "not the default"
     add_to_keystore(etc / "app.p12")
@@ -387,7 +384,6 @@ def test_check_mode_repetition_and_edits(etc, reported):
         adopt(etc)
 
 
-@pytest.mark.system
 def test_what_a_rotation_cannot_keep_is_a_warning_and_a_comment(etc, tmp_path, reported):
     issue(etc / "public", *TLS).key.chmod(0o644)
     issue(etc / "private", *TLS).key.chmod(0o640)

@@ -153,7 +153,6 @@ def test_a_confirmed_archive_does_not_cover_a_key_that_arrives_after_the_check(s
 # --- A verified copy remains
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("way", ["password", "public key", "envelope"])
 def test_an_export_that_only_its_own_key_opens_is_no_copy(site, way, reported):
     key_id = _add_key(site, destroy_unarchived=True)
@@ -162,7 +161,6 @@ def test_an_export_that_only_its_own_key_opens_is_no_copy(site, way, reported):
     assert "is no copy of it" in str(reported)
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("was_delivered", [False, True])
 def test_an_archived_key_that_opens_its_own_export_stays_unless_it_was_delivered_earlier(site, was_delivered, reported):
     key_id = _add_key(site)
@@ -183,7 +181,6 @@ def test_an_archived_key_that_opens_its_own_export_stays_unless_it_was_delivered
         assert site.has(key_id) != was_delivered
 
 
-@pytest.mark.system
 def test_the_key_is_delivered_once_its_password_goes_to_another_key(site):
     key_id = _add_key(site, destroy_unarchived=True)
     _add_key(site, "card")
@@ -198,7 +195,6 @@ def test_the_key_is_delivered_once_its_password_goes_to_another_key(site):
     assert not site.has(key_id)
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("is_circular", [True, False])
 def test_exports_that_need_each_others_keys_are_no_copies(site, is_circular):
     key_ids = [_add_key(site, name, destroy_unarchived=True) for name in ("first", "second")]
@@ -208,7 +204,6 @@ def test_exports_that_need_each_others_keys_are_no_copies(site, is_circular):
     assert [site.has(key_id) for key_id in key_ids] == [is_circular] * 2
 
 
-@pytest.mark.system
 def test_other_options_do_not_make_a_copy_of_an_export_that_cannot_be_written_again(site):
     archived = _add_key(site, "archived")
     site.archive()
@@ -227,7 +222,6 @@ def test_other_options_do_not_make_a_copy_of_an_export_that_cannot_be_written_ag
     assert site.has(unarchived)
 
 
-@pytest.mark.system
 def test_a_password_may_go_to_a_key_that_its_owner_has_fetched_earlier(site):
     _add_key(site, "first", destroy_unarchived=True)
     key_id = _add_key(site, "second", destroy_unarchived=True)
@@ -239,7 +233,6 @@ def test_a_password_may_go_to_a_key_that_its_owner_has_fetched_earlier(site):
     assert not site.has(key_id)
 
 
-@pytest.mark.system
 def test_an_export_is_no_copy_of_a_key_that_arrives_later(site):
     _add_key(site, destroy_unarchived=True)
     exports, rows = site.export(site.keys[0])

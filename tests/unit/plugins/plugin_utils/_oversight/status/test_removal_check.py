@@ -98,7 +98,6 @@ def _add_signing_key_that_encrypts(site: Site, directory: str, **options: object
     return key_id
 
 
-@pytest.mark.system(except_first=1)
 @every_path
 def test_a_recoverable_key_is_removed(site, path):
     key_id = _add_archived_key(site)
@@ -108,7 +107,6 @@ def test_a_recoverable_key_is_removed(site, path):
     assert not site.has(key_id)
 
 
-@pytest.mark.system
 @every_path
 def test_a_key_without_a_quorum_stays_until_it_is_archived_to_new_agents(site, path):
     key_id = _add_archived_key(site)
@@ -128,7 +126,6 @@ def test_a_key_without_a_quorum_stays_until_it_is_archived_to_new_agents(site, p
     assert site.recover(key_id) == key_id
 
 
-@pytest.mark.system(except_first=1)
 @every_path
 def test_destroy_unarchived_waives_the_quorum(site, path):
     key_id = _add_archived_key(site)
@@ -141,7 +138,6 @@ def test_destroy_unarchived_waives_the_quorum(site, path):
     assert not site.has(key_id)
 
 
-@pytest.mark.system(except_first=1)
 @every_path
 def test_a_rolled_back_vault_keeps_the_key_until_the_rollback_is_accepted(site, path):
     key_id = _add_archived_key(site)
@@ -155,7 +151,6 @@ def test_a_rolled_back_vault_keeps_the_key_until_the_rollback_is_accepted(site, 
     assert not site.has(key_id)
 
 
-@pytest.mark.system(except_first=3)
 @pytest.mark.parametrize("directory", ["keys", "certificates"])
 @pytest.mark.parametrize("path", ["absent", "regenerate", "retire_host", "predecessor"])
 def test_a_signing_key_with_an_encrypting_certificate_stays_unless_waived(site, path, directory):
@@ -169,7 +164,6 @@ def test_a_signing_key_with_an_encrypting_certificate_stays_unless_waived(site, 
     assert not site.has(key_id)
 
 
-@pytest.mark.system(except_first=2)
 @pytest.mark.parametrize("has_rotation_dir", [False, True])
 @pytest.mark.parametrize("directory", ["keys", "certificates"])
 def test_retire_host_keeps_the_signing_key_that_a_rotation_kept(site, directory, has_rotation_dir):
@@ -236,7 +230,6 @@ def test_one_refused_key_keeps_all_keys_of_the_task(site):
     assert site.read_files() == before
 
 
-@pytest.mark.system
 def test_a_frozen_key_stays_until_its_agents_unfreeze_it(site):
     key_id = _add_archived_key(site)
     with site.open_vault() as vault:
@@ -272,7 +265,6 @@ def test_the_end_of_retention_keeps_a_key_on_a_rolled_back_vault(site):
     assert site.has(key_id)
 
 
-@pytest.mark.system
 def test_a_key_on_a_token_stays_without_a_quorum_unless_waived(site):
     site.use_token()
     key_id = _add_archived_key(site)
@@ -295,7 +287,6 @@ def test_a_key_on_a_token_stays_on_a_rolled_back_vault(site):
     assert site.has(key_id)
 
 
-@pytest.mark.system
 def test_a_signing_key_on_a_token_needs_no_vault_unless_its_certificate_encrypts(site):
     site.use_token()
     item = site.declare(usage="signature")

@@ -103,7 +103,6 @@ def test_an_agent_who_enrols_again_is_another_agent(firm):
     assert read_row(firm)["holders"] == ["anna", "ben"]
 
 
-@pytest.mark.system(except_first=2)
 @pytest.mark.parametrize("name", ["encryption.key", "post-quantum.key"])
 @pytest.mark.parametrize("fate", ["removed", "damaged", "replaced"])
 def test_a_failed_proof_cancels_the_earlier_one(firm, name, fate):

@@ -386,7 +386,6 @@ def test_memory_does_not_grow_with_the_contents(vaults):
     assert len(vault.list(paths.SEALED_KEYS)) == 400 and peak < 3_000_000
 
 
-@pytest.mark.system
 def test_a_merge_that_is_killed_after_any_write_is_completed_by_a_controller_without_state(site, tmp_path, monkeypatch):
     site.company.archive("second")
     site.destroy(site.company.archive("third"))

@@ -235,7 +235,6 @@ def test_it_moves_back_and_on(source):
     assert content(source) == content(destination)
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("kept", ["sqlite", "memory"])
 def test_resumed_after_a_kill_at_every_write(kept, tmp_path):
     """A kill before or after each single write to one of the two; every record that can be seen has its parts."""

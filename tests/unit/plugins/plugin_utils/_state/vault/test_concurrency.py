@@ -43,7 +43,6 @@ def writer(path, name, barrier, results):
     results.put((name, written))
 
 
-@pytest.mark.system
 def test_twenty_writers_lose_nothing(tmp_path, monkeypatch):
     """While each of them tries to write the log back again and again."""
     monkeypatch.setattr(sqlite, "WAL_SIZE_LIMIT", 100_000)
@@ -78,7 +77,6 @@ def endless(path, pipe):
             os.write(pipe, b"%d %d\n" % (turn, say(vault, str(turn)).number))
 
 
-@pytest.mark.system(except_first=2)
 @pytest.mark.parametrize("run", range(soak.times(8, 200)))
 def test_killed_writers_leave_a_vault_that_opens_and_verifies(tmp_path, run):
     path = str(tmp_path / "vault.db")

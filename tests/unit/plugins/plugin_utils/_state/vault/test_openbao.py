@@ -100,14 +100,12 @@ def test_a_denied_create_of_what_exists_is_no_error():
         assert vault.create({"events/1": b"b"}) == frozenset()
 
 
-@pytest.mark.system
 def test_a_denied_create_of_what_does_not_exist_is_forbidden():
     with ScriptedServer(in_turn(DENIED, (404, {"errors": []}))) as server, opened(server) as vault:  # noqa: SIM117
         with pytest.raises(VaultForbidden, match="policy"):
             vault.create({"events/1": b"a"})
 
 
-@pytest.mark.system
 def test_where_all_is_denied_nothing_is_taken_for_existing():
     with ScriptedServer(in_turn(DENIED)) as server, opened(server) as vault:
         for ask in (lambda: vault.create({"events/1": b"a"}), lambda: vault.exists(["events/1"])):
@@ -163,7 +161,6 @@ def test_a_past_that_lacks_what_is_taken_is_asked_again():
         assert vault.create({"events/1": b"a"}) == frozenset()
 
 
-@pytest.mark.system(except_first=4)
 @pytest.mark.parametrize("status", [412, 429, 472, 473, 500, 502, 503, 504])
 def test_what_passes_by_is_outlived(status):
     passing = status, {"errors": ["not now"]}
@@ -239,7 +236,6 @@ def test_what_does_not_pass_by_is_told_at_once():
         assert len(server.requests) == 1
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("health", [SEALED, (503, {"sealed": True, "initialized": True}), (200, {"cluster_id": "c"})])
 def test_a_sealed_server_is_told_as_one(health):
     with ScriptedServer(in_turn(SEALED), health=health) as server, opened(server, timeout=1) as vault:  # noqa: SIM117
@@ -294,7 +290,6 @@ def _read_timeouts(monkeypatch, clock):
     return read_timeouts
 
 
-@pytest.mark.system
 def test_a_server_that_hangs_is_given_up_in_time(clock, read_timeouts):
     given_up = threading.Event()
 
@@ -578,7 +573,6 @@ def test_only_much_work_uses_all_connections(items, threads):
         assert len(set(vault.server.map_concurrently(identify_thread, range(items)))) == threads
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("status", [301, 302, 307, 308])
 def test_no_redirection_is_followed(status, certificate, clock):
     """It would take the token to a server that nobody has named, if only in clear text."""
@@ -645,7 +639,6 @@ def test_a_node_that_stepped_down_is_not_believed(ask):
             assert list(ask(vault)) == ["events/1"]
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("tls", [None, "elsewhere"])
 def test_an_active_node_without_verified_tls_gets_no_token(certificate, tls):
     with (
@@ -714,7 +707,6 @@ def test_an_incomplete_listing_of_a_former_leader_is_not_believed():
         assert len(vault.list("events/")) == 2
 
 
-@pytest.mark.system
 def test_a_500_during_a_failover_is_not_the_engines_answer():
     failover = 500, {"errors": ["local node not active but active cluster node not found"]}
     with ScriptedServer(in_turn(*[failover] * 6, CREATED)) as server, opened(server, timeout=60) as vault:

@@ -383,7 +383,6 @@ def _first_opener(path, barrier):
         vault.create({f"events/{os.getpid()}": b"x"})
 
 
-@pytest.mark.system
 def test_twenty_processes_make_one_vault(path):
     context = multiprocessing.get_context("fork")
     barrier = context.Barrier(20)

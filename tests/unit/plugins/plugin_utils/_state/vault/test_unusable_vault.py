@@ -29,7 +29,6 @@ def vault_of(server: ScriptedServer) -> dict:
     return {"backend": "openbao", "url": server.url, "mount": "m", "auth_method": "token", "token": "t", "timeout": 1}
 
 
-@pytest.mark.system(except_first=4)
 @pytest.mark.parametrize(("answers", "refused"), UNUSABLE)
 @pytest.mark.parametrize("usage", ["signature", "key_agreement"])
 def test_no_key_is_made(scene: story.Scene, answers: dict, refused: type[Exception], usage: str) -> None:

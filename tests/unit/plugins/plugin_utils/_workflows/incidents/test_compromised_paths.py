@@ -6,11 +6,9 @@
 
 from __future__ import annotations
 
-import pytest
 from guarded.bench import Bench
 
 
-@pytest.mark.system
 def test_a_path_is_refused_in_favour_of_the_certificate(tmp_path):
     bench = Bench(tmp_path)
     bench.create_vault()

@@ -80,7 +80,6 @@ def for_mail(*addresses):
     return {"subject_alt_name": [f"email:{name}" for name in addresses], "extended_key_usage": ["emailProtection"]}
 
 
-@pytest.mark.system
 def test_every_certificate_is_revoked_none_is_renewed_and_the_archive_remains(station):
     mail = station.add("decrypt", "key_agreement", key_owner=ALICE)
     signing = station.add("sign", key_owner=ALICE)
@@ -355,7 +354,7 @@ def test_a_new_owner_gets_new_keys_instead_of_a_colleagues(station, playbook):
     assert list_history(station, BOB) == {read_key_id(items[0])}
 
 
-@pytest.mark.parametrize("has_left", [False, pytest.param(True, marks=pytest.mark.system)])
+@pytest.mark.parametrize("has_left", [False, True])
 def test_a_key_does_not_pass_to_another_person_by_way_of_its_host(station, has_left):
     if has_left:
         other = station.add("other", key_owner=ALICE)
@@ -430,7 +429,6 @@ def test_a_key_stays_hers_when_her_item_passes_to_another_owner(station):
     assert list_history(station, BOB) == set()
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("owner", [{"key_owner": ALICE}, pytest.param({}, marks=pytest.mark.full)])
 def test_the_next_owner_inherits_no_key_predecessor_or_successor(station, owner):
     mail = station.add("decrypt", "key_agreement", for_mail(ALICE), **owner)
@@ -515,7 +513,6 @@ def test_the_report_follows_a_signing_key_through_its_rotations(station):
     assert set(listed) == {(copy.path, copy.key.key_id) for copy in station.simulation.state.copies}
 
 
-@pytest.mark.system
 def test_the_report_names_a_key_that_passed_to_another_owner_before_the_departure(station):
     station.add("sign", key_owner=ALICE)
     shared = station.add("shared", key_owner=ALICE)
@@ -527,7 +524,6 @@ def test_the_report_names_a_key_that_passed_to_another_owner_before_the_departur
     assert read_serials(shared).isdisjoint(station.revoked)
 
 
-@pytest.mark.system
 def test_keys_that_pass_on_before_the_departure_are_named_until_they_are_rotated(station):
     items = provision_mail_keys(station)
     hers = [read_key_id(item) for item in items]
@@ -543,7 +539,6 @@ def test_keys_that_pass_on_before_the_departure_are_named_until_they_are_rotated
     assert "Advice, which" not in station.leave().screen
 
 
-@pytest.mark.system
 def test_the_report_gives_present_locations_and_advises_the_removal(station):
     item = station.add("decrypt", "key_agreement", key_owner=ALICE)
     station.run("provision")
@@ -579,7 +574,6 @@ def test_a_servers_certificate_is_revoked_only_if_its_item_is_absent(station, na
     assert station.revoked == serials
 
 
-@pytest.mark.system
 def test_a_workstations_client_certificate_ends_and_rotate_fails_only_for_a_due_server(station):
     names = {"subject_alt_name": ["DNS:pc1.example.com"], "extended_key_usage": ["clientAuth"]}
     client = station.add("vpn", "authentication", names, key_owner=ALICE)
@@ -610,7 +604,6 @@ def test_key_that_gets_its_owner_on_a_renamed_host_ends_with_the_departure(stati
     assert station.revoked == read_serials(item)
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("playbook", ["apply", "archive"])
 def test_a_leavers_key_without_a_certificate_fails_for_a_new_owner_until_it_is_replaced(station, playbook):
     item = station.add("decrypt", "key_agreement", key_owner=ALICE)
@@ -628,7 +621,6 @@ def test_a_leavers_key_without_a_certificate_fails_for_a_new_owner_until_it_is_r
     assert his != hers
 
 
-@pytest.mark.system
 def test_apply_replaces_a_leavers_certified_key_for_its_new_owner(station):
     item = station.add("decrypt", "key_agreement", key_owner=ALICE)
     station.run("provision")

@@ -64,7 +64,6 @@ def test_the_certificates_of_the_hosts_own_keys_are_revoked(site, is_gone):
     assert _read_state(site) == host_states.RETIRED
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("is_gone", [False, True])
 @pytest.mark.parametrize("is_removed", [False, True])
 def test_the_certificate_of_a_delivered_key_stays_valid(site, is_removed, is_gone):
@@ -157,7 +156,6 @@ def test_the_certificate_of_a_rotated_key_is_revoked(site, usage, is_gone):
     assert len(site.revoked) == 2
 
 
-@pytest.mark.system(except_first=2)
 @pytest.mark.parametrize("stage", removal_site.STAGES)
 def test_a_second_run_completes_an_interrupted_retirement(site, stage):
     _key_id, mail = _add_certified_key(site, "mail")

@@ -175,7 +175,6 @@ def test_interrupted_retirement_is_shown_until_it_is_repeated(site):
     assert list_unfinished(site) == []
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("fate", ["exported", "removed", "shared"])
 def test_certificate_that_a_retirement_spares_is_not_shown(site, fate):
     add_certified_key(site, "key_agreement")

@@ -45,7 +45,6 @@ def test_another_host_must_prove_possession_first(firm):
     assert host.calls == ["facts", "seal", "receipt"] and count_sealed(firm) == 3
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("change", ["handover", "repair", "resharing"])
 def test_former_agents_lose_both_revisions(firm, post, change):
     certify(firm, firm.scene.machine("mail1"))

@@ -13,8 +13,6 @@ from agents.post import Post
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.letters import agenda
 
-pytestmark = pytest.mark.system
-
 
 @pytest.fixture(name="post")
 def _post(firm):

@@ -20,8 +20,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats.fre
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
-pytestmark = pytest.mark.system
-
 
 def begin(steps, count):
     for step in steps[:count]:

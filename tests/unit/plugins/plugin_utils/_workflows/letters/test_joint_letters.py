@@ -31,7 +31,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.letter
 )
 from keyops_agent import cli
 
-pytestmark = pytest.mark.system
 #: By key owner, the person who is to get the key.
 _RECIPIENTS = {"ada": "ada", "bob": "bob", "former-bob": "bob"}
 

@@ -32,8 +32,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.retentio
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.audit import vault_facts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
-pytestmark = pytest.mark.system
-
 
 @pytest.fixture(name="firm")
 def _firm(people, tmp_path):

@@ -166,7 +166,6 @@ def test_a_proof_letter_that_leaves_shares_out(firm, post):
     assert "misaddressed" in result["problems"][0] and [row["step"] for row in result["results"]] == ["prove"]
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("what", ["contents", "signer", "record", "colleague"])
 def test_a_forged_reply(firm, post, what):
     firm.replace("office", "anna", "emil")
@@ -192,7 +191,6 @@ def test_a_reply_for_a_withdrawn_successor(firm, post):
     assert "stale" in post.run()["lines"][0] and not list_paths(firm, "approvals/handover/")
 
 
-@pytest.mark.system
 def test_a_decision_to_retire_destroys_nothing_else(firm, post):
     firm.replace("office", "anna", "emil")
     post.converge(until="decide")
@@ -212,7 +210,6 @@ def test_a_decision_to_retire_destroys_nothing_else(firm, post):
     assert firm.recover(firm.path, "mail1", ["ben", "emil"]) and firm.recover(firm.path, "mail1", ["ben", "carl"])
 
 
-@pytest.mark.system
 def test_a_letter_has_no_sealed_key_and_no_share_of_another_agent(firm, resharing):
     post, steps = resharing, set()
     post.codes["the requester"] = firm.scene.ask(firm.scene.machine("new"), [firm.key_ids["mail1"]], owner="owner")

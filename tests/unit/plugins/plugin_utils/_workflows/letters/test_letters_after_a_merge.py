@@ -10,8 +10,6 @@ import shutil
 
 import pytest
 
-pytestmark = pytest.mark.system
-
 
 @pytest.mark.parametrize("members", [["dora", "ben", "carl"], ["dora", "ben", "carl", "emil"]])
 def test_letters_bring_the_colliding_key_to_the_agents_of_today(post, firm, members, tmp_path):

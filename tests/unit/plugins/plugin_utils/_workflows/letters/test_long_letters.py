@@ -23,9 +23,6 @@ from plays.local_play import CHECKOUT
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 from keyops_agent import cli, listings
 
-pytestmark = pytest.mark.system
-
-
 COUNT = 6
 HINT = "To list it all without signing, run: "
 

@@ -38,7 +38,6 @@ def assert_retired(post, today, former):
     assert max(len(text.splitlines()) for text in post.outputs) <= 20
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("successor", ["dora", "emil"])
 def test_a_handover(firm, post, successor):
     firm.replace("office", "anna", successor)
@@ -47,7 +46,6 @@ def test_a_handover(firm, post, successor):
     assert_retired(post, [successor, "ben"], ["anna", "ben"])
 
 
-@pytest.mark.system
 def test_a_former_agent_with_the_post_quantum_layer_is_retired(firm, post):
     for leaving, successor in (("anna", "dora"), ("dora", "pia")):
         firm.replace("office", leaving, successor)
@@ -55,7 +53,6 @@ def test_a_former_agent_with_the_post_quantum_layer_is_retired(firm, post):
     assert_retired(post, ["pia", "ben"], ["anna", "dora", "ben"])
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("successor", ["dora", "again/carl"])
 def test_a_lost_agent(firm, post, successor):
     firm.lost.add("carl")
@@ -68,7 +65,6 @@ def test_a_lost_agent(firm, post, successor):
     assert_retired(post, [successor, "ben"], ["carl", "ben"])
 
 
-@pytest.mark.system
 def test_a_new_threshold(firm, post):
     firm.members["office"], firm.thresholds["office"] = ["ben", "carl", "dora", "emil"], 3
     post.extra = {"recipient": "carl", "prover": "dora"}
@@ -78,7 +74,6 @@ def test_a_new_threshold(firm, post):
     assert_retired(post, ["ben", "dora", "emil"], ["anna", "ben", "carl"])
 
 
-@pytest.mark.system
 def test_handovers_come_before_a_repair(firm, post):
     firm.members["office"] = ["dora", "emil", "nina"]
     post.extra = {"lost": ["carl"], "successors": {"carl": "dora"}}
@@ -87,7 +82,6 @@ def test_handovers_come_before_a_repair(firm, post):
     assert_retired(post, ["dora", "nina"], ["anna", "ben", "carl", "emil"])
 
 
-@pytest.mark.system
 def test_an_agent_who_stays_in_another_group_hands_nothing_over(people, tmp_path):
     firm = company.Company(tmp_path, people, escrow=True)
     firm.members["notary"] = ["anna", "otto"]
@@ -108,7 +102,6 @@ def test_too_many_lost_agents(firm, post):
     post.converge()
 
 
-@pytest.mark.system
 def test_keys_that_are_archived_meanwhile_join_the_next_round(firm, post):
     firm.replace("office", "anna", "dora")
     letter = post.letter_for("anna")
@@ -130,7 +123,6 @@ def test_the_post_quantum_layer(tmp_path):
     assert not read_objects(firm, "shares/") and firm.recover(firm.path, "mail1", ["anna", "ben"])
 
 
-@pytest.mark.system
 def test_a_recovery_by_former_agents_warns_until_they_are_retired(firm, post):
     firm.members["office"] = ["carl", "dora", "emil"]
     post.converge(until="decide")
@@ -195,7 +187,6 @@ def test_an_unfrozen_key_that_only_another_group_can_recover_is_named(people, tm
     assert "anna, ben still form a quorum for it" in text
 
 
-@pytest.mark.system
 def test_an_agent_declines_and_changes_their_mind(firm, post):
     firm.replace("office", "anna", "dora")
     letter = post.letter_for("anna")
@@ -224,7 +215,6 @@ def test_a_failed_proof_reaches_the_officer(tmp_path):
     assert firm.read_status()["status"]["agents"][0]["state"] == "failed"
 
 
-@pytest.mark.system
 def test_check_mode_shows_the_plan_and_changes_nothing(firm, post):
     firm.replace("office", "anna", "dora")
     assert "anna hands over, then dora takes over" in post.run(check_mode=True)["lines"][0]
@@ -236,7 +226,6 @@ def test_check_mode_shows_the_plan_and_changes_nothing(firm, post):
         post.answer_all(result := post.run())
 
 
-@pytest.mark.system
 def test_expired_certificates_block_no_handover_merge_or_old_deposit(people, tmp_path, monkeypatch):
     firm = company.Company(tmp_path, people, escrow=True)
     firm.archive("mail1")
@@ -251,7 +240,6 @@ def test_expired_certificates_block_no_handover_merge_or_old_deposit(people, tmp
     Post(firm).converge()
 
 
-@pytest.mark.system
 def test_a_successor_renews_their_certificate_in_the_middle(tmp_path):
     firm = company.Company(tmp_path, company.enrol(tmp_path / "people"))
     firm.archive("mail1")
@@ -264,7 +252,6 @@ def test_a_successor_renews_their_certificate_in_the_middle(tmp_path):
     assert_retired(post, ["emil", "ben"], ["anna", "ben"])
 
 
-@pytest.mark.system
 def test_a_large_letter_has_parts(firm, post, monkeypatch):
     monkeypatch.setattr(armour, "PART_LIMIT", 1500)
     firm.replace("office", "anna", "dora")
@@ -277,7 +264,6 @@ def test_a_large_letter_has_parts(firm, post, monkeypatch):
     assert post.converge()[0] == "dora:take_over"
 
 
-@pytest.mark.system(except_first=2)
 @pytest.mark.parametrize(
     "extra",
     [
@@ -305,7 +291,6 @@ def test_nobody_follows_if_the_inventory_says_so(firm, post):
     assert {row["step"] for row in post.run()["results"]} == {"reshare"}
 
 
-@pytest.mark.system
 def test_a_renamed_group_that_changes_is_not_passed_over(firm, post):
     firm.members, firm.thresholds = {"board": firm.members["office"]}, {"board": 2, "office": 2}
     assert post.run()["converged"]
@@ -325,7 +310,6 @@ def test_a_dropped_second_group_is_named(people, tmp_path):
     assert "notary" in post.run()["lines"][0]
 
 
-@pytest.mark.system
 def test_approvals_of_retired_agents_no_longer_count(firm, post):
     host, key_id = firm.scene.machine("new"), firm.key_ids["mail1"]
     request_id = firm.scene.ask(host, [key_id], owner="owner")
@@ -348,7 +332,6 @@ def request_and_approve(post, *names, **options):
     return host, request_id, firm.key_ids["mail1"]
 
 
-@pytest.mark.system
 def test_the_approval_of_a_retired_agent_is_replaced(firm, post):
     recovery = request_and_approve(post, "anna", "ben")
     firm.replace("office", "anna", "dora")
@@ -356,7 +339,6 @@ def test_the_approval_of_a_retired_agent_is_replaced(firm, post):
     assert firm.scene.recover(*recovery)["changed"]
 
 
-@pytest.mark.system
 def test_after_a_resharing_a_request_needs_the_new_threshold(firm, post):
     firm.members["office"], firm.thresholds["office"] = ["anna", "ben", "carl", "dora"], 3
     post.converge()
@@ -367,7 +349,6 @@ def test_after_a_resharing_a_request_needs_the_new_threshold(firm, post):
     assert firm.scene.recover(*recovery)["changed"]
 
 
-@pytest.mark.system
 def test_an_approval_from_before_a_resharing_needs_a_new_request(firm, post):
     recovery = request_and_approve(post, "anna", "ben")
     firm.members["office"], firm.thresholds["office"] = ["ben", "carl", "dora"], 3

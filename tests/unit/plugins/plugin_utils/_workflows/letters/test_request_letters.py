@@ -94,7 +94,6 @@ def test_the_letters_of_a_request_are_new_in_one_real_run_of_recovery_agents(rec
     assert sorted(recovery.post.outbox.glob("*-approve-*")) == letters
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("arguments", [(), ("--decline", "wrong host")])
 def test_an_answered_letter_is_not_new(recovery, arguments):
     recovery.answer("anna", *arguments)

@@ -192,7 +192,6 @@ def test_the_write_off_that_agents_advises_makes_it_pass(officer, lost):
     officer.finish()
 
 
-@pytest.mark.system
 def test_a_later_handover_finishes_and_its_old_shares_are_destroyed(firm, officer, written_off):
     firm.replace("office", "carl", "gina")
     officer.finish()
@@ -209,7 +208,6 @@ def test_a_handover_that_was_begun_without_letters_is_completed(firm, officer, w
     assert firm.recover(firm.path, "mail2", ["gina", "dora"])
 
 
-@pytest.mark.system
 def test_a_later_resharing_finishes(firm, officer, written_off):
     firm.members["office"].append("gina")
     firm.thresholds["office"] = 3

@@ -1031,7 +1031,6 @@ class Nights:
         return plan
 
 
-@pytest.mark.system(except_first=40)
 @pytest.mark.parametrize("seed", range(300))
 def test_one_damaged_night_mixes_no_history_and_leaves_no_leaver_valid(tmp_path, seed):
     rng = random.Random(seed)

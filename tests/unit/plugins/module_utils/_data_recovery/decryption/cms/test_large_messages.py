@@ -58,7 +58,6 @@ def decrypt(path: Path, content: bytes, *keys: Decryptor) -> tuple[bytes, str]:
     return output.content, key.key_id
 
 
-@pytest.mark.system(except_first=4)
 @pytest.mark.parametrize("chunk", [4096, 4 << 20])
 @pytest.mark.parametrize("cipher", ["-aes-256-cbc", "-des3", "-aes-256-gcm"])
 @pytest.mark.parametrize("stream", [(), ("-stream",)])

@@ -98,7 +98,6 @@ def ec_variants() -> list[list[str]]:
     return [*([f"-{cipher}"] for cipher in CIPHERS), *kdfs, *cofactor, *wraps, ["-aes-128-gcm", "-stream", "-keyid"]]
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("kind", list(encrypted_mail.TYPES))
 def test_what_openssl_encrypts(people: dict[str, encrypted_mail.Person], kind: str) -> None:
     person = people[kind]
@@ -400,7 +399,6 @@ def test_wrong_key_and_wrong_padding_are_told_alike(people: dict[str, encrypted_
     assert len(details) == 1
 
 
-@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("kind", ["rsa", "p256"])
 def test_altered_and_truncated_messages_have_a_reason(people: dict[str, encrypted_mail.Person], kind: str) -> None:
     person, chance = people[kind], random.Random(7)
@@ -426,7 +424,6 @@ def without_length(tag: int, *content: bytes) -> bytes:
     return bytes([tag, 0x80]) + b"".join(content) + b"\0\0"
 
 
-@pytest.mark.system
 def test_millions_of_empty_pieces_are_no_work(
     people: dict[str, encrypted_mail.Person], monkeypatch: pytest.MonkeyPatch
 ) -> None:

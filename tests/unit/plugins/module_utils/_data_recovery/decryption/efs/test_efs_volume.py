@@ -166,7 +166,6 @@ def digest(path: Path) -> str:
     return hashlib.sha256(path.read_bytes()).hexdigest()
 
 
-@pytest.mark.system(except_first=3)
 @pytest.mark.parametrize("person", sorted(PEOPLE))
 def test_each_key_opens_its_files_and_no_others(world: World, tmp_path: Path, person: str) -> None:
     before = digest(world.image), world.image.stat().st_mtime_ns
@@ -225,7 +224,6 @@ def damaged_copy(world: World, image: Path, path: str) -> None:
     image.write_bytes(content)
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("device", [False, True])
 def test_outputs_of_an_earlier_image_are_made_again(
     world: World, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, device: bool
@@ -546,7 +544,6 @@ def test_the_volumes_of_a_disk(world: World, tmp_path: Path) -> None:
     assert {name for name in decrypted(outcomes) if again[name].changed} == set()
 
 
-@pytest.mark.system
 def test_damaged_volumes_end_in_reasons(world: World, tmp_path: Path) -> None:
     """Bytes of the volume's table and boot sector are changed: every file has an outcome, and no output is huge."""
     original = world.image.read_bytes()

@@ -33,7 +33,6 @@ def message(owner: Person) -> bytes:
     return owner.encrypt(b"Content-Type: text/plain\r\n\r\nsecret\r\n")
 
 
-@pytest.mark.system
 @pytest.mark.needs("gpg", "gpg-agent")
 def test_openpgp(tmp_path: Path) -> None:
     """Under a passphrase, and to a key: RFC 4880's first packet of it, with the algorithms RSA and ECDH."""
@@ -73,7 +72,6 @@ def write_outlook(folder: Path, message: bytes) -> bytes:
     return (folder / "plan.msg").read_bytes()
 
 
-@pytest.mark.system
 @pytest.mark.needs("libemail-outlook-message-perl", "libemail-address-perl")
 def test_outlook(owner: Person, message: bytes, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     plan = write_outlook(tmp_path, message)

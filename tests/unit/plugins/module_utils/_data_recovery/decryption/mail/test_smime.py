@@ -267,7 +267,6 @@ def test_what_is_encrypted_is_found_whatever_it_says(me: Person) -> None:
         assert b"MII" not in result.content
 
 
-@pytest.mark.system
 def test_what_may_be_encrypted_and_does_not_open_is_told(me: Person, other: Person) -> None:
     secret = ("-secretkey", "00" * 32, "-secretkeyid", "01", "-aes256")
     encrypted = encrypted_mail.openssl("cms", "-EncryptedData_encrypt", "-outform", "DER", *secret, stdin=ENTITY)
@@ -310,7 +309,6 @@ def test_bad_mails_have_a_reason(me: Person, other: Person) -> None:
         assert str(result.error)
 
 
-@pytest.mark.system
 def test_noise_is_no_mail(me: Person, other: Person) -> None:
     """One wrong key in 256 passes the padding of CBC; what comes out then is not taken for a mail."""
 
@@ -327,7 +325,6 @@ def test_noise_is_no_mail(me: Person, other: Person) -> None:
     assert set(came_out) == {"failed"}
 
 
-@pytest.mark.system
 def test_bombs_end(me: Person) -> None:
     deep = b"".join(
         b"Content-Type: multipart/mixed; boundary=b%d\n\n--b%d\n" % (number, number) for number in range(3000)
