@@ -27,7 +27,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.serialization import pkcs12
 from encrypted_data.mail_device import MailDevice, open_page
-from plays import story
+from plays import host_side, story
 from vaults.openbao_cluster import Cluster
 from vaults.openbao_duties import Server
 
@@ -55,7 +55,7 @@ def create(directory: Path) -> None:
     for name, usage in usages.items():
         files = ("-keyout", directory / f"{name}.key", "-out", directory / f"{name}.pem")
         content = ("-subj", f"/CN=Example {name}", "-days", "3650", "-addext", f"keyUsage=critical,{usage}")
-        story.openssl("req", "-x509", "-newkey", "rsa:3072", "-noenc", *files, *content)
+        host_side.openssl("req", "-x509", "-newkey", "rsa:3072", "-noenc", *files, *content)
     # No certificate begins before its root, and openssl does not backdate.
     (directory / "root.pem").write_bytes(_certify(directory, "root", datetime.timedelta(days=3650)))
 
@@ -174,7 +174,7 @@ def _write(path: Path, content: bytes) -> None:
 def _send_mail(directory: Path, name: str) -> None:
     """Encrypt a certificate's name to that certificate."""
     options = ("-encrypt", "-binary", "-aes256", "-outform", "DER")
-    mail = story.openssl("cms", *options, directory / "certificates" / name, stdin=name.encode())
+    mail = host_side.openssl("cms", *options, directory / "certificates" / name, stdin=name.encode())
     _write(directory / "mail" / name, mail)
 
 

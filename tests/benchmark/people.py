@@ -36,7 +36,7 @@ import goals
 from distant_server import DistantServer
 from issuers.authorities import authority
 from job_vault import create_login, create_mount
-from plays import story
+from plays import host_side, story
 from plays.firm import PURPOSES, Firm
 
 PEER_GOAL = 0.2
@@ -85,14 +85,14 @@ def _list_sample(directory: Path, count: int) -> list[Path]:
 def _verify_file(file: Path, password: str, ca: Path, count: int = 1) -> None:
     """Exit unless a file has this many keys, each with its certificate from this CA."""
     opening = ["pkcs12", "-in", file, "-passin", "stdin"]
-    keys = _PEM.findall(story.openssl(*opening, "-nocerts", "-nodes", stdin=password.encode()))
+    keys = _PEM.findall(host_side.openssl(*opening, "-nocerts", "-nodes", stdin=password.encode()))
     certified = set()
-    for certificate in _PEM.findall(story.openssl(*opening, "-clcerts", "-nokeys", stdin=password.encode())):
-        story.openssl(
+    for certificate in _PEM.findall(host_side.openssl(*opening, "-clcerts", "-nokeys", stdin=password.encode())):
+        host_side.openssl(
             "verify", "-no_check_time", "-no-CApath", "-no-CAstore", "-CAfile", ca / "ca.pem", stdin=certificate
         )
-        certified.add(story.openssl("x509", "-noout", "-pubkey", stdin=certificate))
-    if len(keys) != count or {story.openssl("pkey", "-pubout", stdin=key) for key in keys} != certified:
+        certified.add(host_side.openssl("x509", "-noout", "-pubkey", stdin=certificate))
+    if len(keys) != count or {host_side.openssl("pkey", "-pubout", stdin=key) for key in keys} != certified:
         sys.exit(f"The keys and the certificates in {file} do not match.")
 
 
@@ -109,7 +109,7 @@ def measure_peer(count: int, ca: Path) -> Played:
 
 
 def _read_password(page: Path, help_desk_key: Path) -> str:
-    text = story.openssl("cms", "-decrypt", "-binary", "-inform", "DER", "-in", page, "-inkey", help_desk_key)
+    text = host_side.openssl("cms", "-decrypt", "-binary", "-inform", "DER", "-in", page, "-inkey", help_desk_key)
     return _PASSWORD.findall(text.decode())[0]
 
 

@@ -10,7 +10,7 @@ import contextlib
 import shutil
 from pathlib import Path
 
-from plays import story
+from plays import host_side
 from recording import Fleet, start_scenario, write_facts
 from rotation.renewing import Roles, Service
 
@@ -34,8 +34,8 @@ def write_imported_revocation() -> None:
     configuration.write_text(f"[ca]\ndefault_ca=own\n[own]\ndatabase={database}\ndefault_md=sha256\n")
     command = ["ca", "-config", configuration, "-keyfile", fleet.ca.key, "-cert", fleet.ca.certificate]
     earlier_crl = fleet.ca.folder / "crl.pem"
-    story.openssl(*command, "-revoke", host.folder / "superseded.pem", "-crl_reason", "superseded")
-    story.openssl(*command, "-gencrl", "-crldays", 30, "-out", earlier_crl)
+    host_side.openssl(*command, "-revoke", host.folder / "superseded.pem", "-crl_reason", "superseded")
+    host_side.openssl(*command, "-gencrl", "-crldays", 30, "-out", earlier_crl)
 
     shutil.rmtree(fleet.ca.folder / "ca-records")  # a CA imports CRLs when it has none of its own
     stolen = (host.folder / "stolen.pem").read_text()

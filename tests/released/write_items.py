@@ -10,7 +10,7 @@ import shutil
 from pathlib import Path
 
 from faults import outside
-from plays import story
+from plays import host_side, story
 from recording import Fleet
 
 PASSWORD = "public password of the keystore"
@@ -23,8 +23,8 @@ def write_file_forms() -> None:
     key, certificate = fleet.directory / "source.key", fleet.directory / "source.pem"
     story.create_key_and_certificate(key, certificate, "app", "EC:P-256", "keyAgreement")
     options = ["-name", "orders", "-passout", f"pass:{PASSWORD}", "-out", directory / "app.p12"]
-    story.openssl("pkcs12", "-export", "-inkey", key, "-in", certificate, *options)
-    story.openssl(
+    host_side.openssl("pkcs12", "-export", "-inkey", key, "-in", certificate, *options)
+    host_side.openssl(
         "ecparam", "-genkey", "-name", "prime256v1", "-noout", "-outform", "DER", "-out", directory / "app.der"
     )
     for path in directory.glob("app.*"):

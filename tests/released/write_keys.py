@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 from faults import outside
-from plays import story
+from plays import host_side
 from recording import Fleet
 
 #: The collection writes an index or a summary only for about this many hosts, location notes and events.
@@ -50,7 +50,7 @@ def write_long_history() -> None:
 
     certificate = host.folder / "0.pem"
     signing = ["-subj", "/CN=signer", "-addext", "keyUsage=critical,digitalSignature,nonRepudiation"]
-    story.openssl("req", "-x509", "-key", host.folder / "0.key", *signing, "-out", certificate)
+    host_side.openssl("req", "-x509", "-key", host.folder / "0.key", *signing, "-out", certificate)
     fleet.scene.archive(host, "0.key", on_refusal="skip")
 
     for _event in range(INDEXED_EVENTS - 2 * SUMMARIZED_NOTES):

@@ -9,7 +9,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from faults import outside
-from plays import story
+from plays import host_side
 from recording import Fleet
 
 
@@ -70,7 +70,7 @@ def write_missed_keys() -> None:
         Path(item["key"]).unlink()
         Path(item["certificate"]).unlink()
     other_key = ["-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256"]
-    story.openssl("genpkey", *other_key, "-out", items["swapped"]["key"])
+    host_side.openssl("genpkey", *other_key, "-out", items["swapped"]["key"])
     items["swapped"]["issuer"] = False
     fleet.play("rotate", succeeds=False)
     fleet.finish(certified=certified)

@@ -15,7 +15,7 @@ from unittest import mock
 from faults import outside
 from faults.durable_steps import run_until_step
 from issuers.openssl_ca import OpensslCa
-from plays import story
+from plays import host_side
 from recording import Fleet
 from simulation import services
 from simulation.player.runs import Outcome
@@ -66,7 +66,7 @@ def encrypt_message(fleet: Fleet, item: dict) -> None:
     plaintext = fleet.directory / "message.txt"
     plaintext.write_text("Encrypted before the upgrade.\n")
     options = ["-aes-256-cbc", "-binary", "-outform", "DER", "-in", plaintext, "-out", plaintext.with_suffix(".p7m")]
-    story.openssl("cms", "-encrypt", *options, item["certificate"])
+    host_side.openssl("cms", "-encrypt", *options, item["certificate"])
 
 
 def write_waiting_successors() -> None:
@@ -145,7 +145,7 @@ def sign_without_name(server: Server, csr: Path, certificate: Path) -> None:
     extensions = server.directory / "extensions"
     extensions.write_text("keyUsage=critical,digitalSignature\nextendedKeyUsage=serverAuth\nsubjectAltName=DNS:other\n")
     options = ["-CA", ca / "ca.pem", "-CAkey", ca / "ca.key", "-days", 20, "-extfile", extensions]
-    story.openssl("x509", "-req", "-in", csr, *options, "-out", certificate)
+    host_side.openssl("x509", "-req", "-in", csr, *options, "-out", certificate)
 
 
 def write_refused_order(name: str, reuse_key: bool) -> None:

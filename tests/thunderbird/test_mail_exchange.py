@@ -12,7 +12,7 @@ import pytest
 from mail_office import printed_page
 from mail_office.office import Office
 from mail_office.thunderbird import Thunderbird, start_display
-from plays import story
+from plays import host_side
 
 pytestmark = pytest.mark.needs("thunderbird", "xvfb")
 
@@ -34,7 +34,7 @@ def assert_reads(device: Thunderbird, message: bytes, text: str) -> None:
 
 def assert_encrypted_to(message: bytes, *pages: str) -> None:
     """Check with OpenSSL that the recipients are exactly the encryption certificates of these pages."""
-    structure = story.openssl("cms", "-cmsout", "-print", stdin=message).decode()
+    structure = host_side.openssl("cms", "-cmsout", "-print", stdin=message).decode()
     recipients = {int(serial, 0) for serial in re.findall(r"serialNumber: (\w+)", structure)}
     assert recipients == {int(printed_page.read_serial(page, "encryption").replace(":", ""), 16) for page in pages}
 

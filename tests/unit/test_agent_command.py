@@ -22,7 +22,7 @@ from click.testing import CliRunner
 from faults import killing
 from harness import other_openssl
 from packaging.requirements import Requirement
-from plays import story
+from plays import host_side
 from plays.local_play import CHECKOUT
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
@@ -129,7 +129,7 @@ def test_a_new_passphrase(own):
     assert run(own, "passphrase", typed=["wrong", NEW, NEW]).exit_code == 1
     assert run(own, "passphrase", typed=["wrong", OLD, NEW, NEW]).exit_code == 0
     assert {name: key_file.read_pkcs8_fields(content, NEW) for name, content in read_files(own).items()} == parts
-    story.openssl("pkey", "-in", own / "signing.key", "-passin", "stdin", "-noout", stdin=NEW.encode())
+    host_side.openssl("pkey", "-in", own / "signing.key", "-passin", "stdin", "-noout", stdin=NEW.encode())
 
 
 @pytest.mark.parametrize("typed", [["no"], [OLD, "No"], [OLD, NEW, "n"]])

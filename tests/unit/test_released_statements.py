@@ -14,7 +14,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import DestroyedRefused, FrozenRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
@@ -56,7 +56,7 @@ class Released:
 
 
 def read_key_id(key: bytes) -> str:
-    return hashlib.sha256(story.openssl("pkey", "-pubout", "-outform", "DER", stdin=key)).hexdigest()
+    return hashlib.sha256(host_side.openssl("pkey", "-pubout", "-outform", "DER", stdin=key)).hexdigest()
 
 
 @pytest.fixture(name="old", params=ARCHIVES, ids=lambda path: path.name.partition(".")[0])
@@ -142,6 +142,6 @@ def test_delivered_passwords(old: Released, name: str) -> None:
     if name == "layered":
         key = post_quantum_keys.read_file((owner / "post-quantum.key").read_bytes(), None)
         message = post_quantum_layer_open.remove_layer(message, key, path.rpartition("/")[2])
-    password = story.openssl("cms", "-decrypt", "-inform", "DER", "-inkey", owner / "encryption.key", stdin=message)
+    password = host_side.openssl("cms", "-decrypt", "-inform", "DER", "-inkey", owner / "encryption.key", stdin=message)
     command = ("pkcs12", "-in", old.host.folder / f"{name}.p12", "-nodes", "-passin", "stdin")
-    assert read_key_id(story.openssl(*command, stdin=password)) == old.ids[name]
+    assert read_key_id(host_side.openssl(*command, stdin=password)) == old.ids[name]

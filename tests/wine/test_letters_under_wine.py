@@ -14,7 +14,7 @@ import yaml
 from agents import company, wine_console
 from agents.post import Post
 from click.testing import CliRunner
-from plays import story
+from plays import host_side, story
 from vaults.openbao_cluster import Cluster
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import spoken_code
@@ -249,7 +249,7 @@ def test_a_directory_moves_to_windows_and_back(tmp_path: Path) -> None:
 
     third = second.rename(tmp_path / "linux again")
     run_on_linux(third, "check", typed=[new])
-    public_key = story.openssl(
+    public_key = host_side.openssl(
         "pkey", "-in", third / "encryption.key", "-passin", "stdin", "-pubout", stdin=new.encode()
     )
-    assert public_key == story.openssl("x509", "-in", third / "encryption.pem", "-noout", "-pubkey")
+    assert public_key == host_side.openssl("x509", "-in", third / "encryption.pem", "-noout", "-pubkey")

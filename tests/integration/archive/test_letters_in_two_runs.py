@@ -13,7 +13,7 @@ import pytest
 from agents import company
 from agents.post import Post
 from encrypted_data import departed
-from plays import story
+from plays import host_side, story
 from plays.local_play import Controller
 
 pytestmark = pytest.mark.full
@@ -57,7 +57,7 @@ def test_recover_data_takes_two_runs(firm: company.Company) -> None:
     case = departed.create_case(firm.directory, [firm.people[name] for name in firm.list_present()])
     message = case.worker.folder / "mail.p7m"
     recipient = ("-recip", case.certificates / "mid.pem")
-    message.write_bytes(story.openssl("cms", "-encrypt", "-binary", "-outform", "DER", *recipient, stdin=b"a mail"))
+    message.write_bytes(host_side.openssl("cms", "-encrypt", "-binary", "-outform", "DER", *recipient, stdin=b"a mail"))
     requester = case.scene.requester(case.worker)
     variables = {
         "keyops_data_owner": "alice",

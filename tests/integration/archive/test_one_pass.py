@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 from faults.outside import inspect_vault, key_id
 from issuers.authorities import EC, authority, verify_with_openssl
-from plays import story
+from plays import host_side, story
 from plays.local_play import CHECKOUT
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
@@ -51,7 +51,7 @@ class Fleet:
     def __init__(self, folder: Path):
         self.folder, self.scene, self.ca = folder, story.create_scene(folder), authority(folder / "ca")
         self.ca_key = folder / "ca" / "encrypted.key"
-        story.openssl("pkey", "-in", self.ca.key, "-aes256", "-passout", f"pass:{PASSPHRASE}", "-out", self.ca_key)
+        host_side.openssl("pkey", "-in", self.ca.key, "-aes256", "-passout", f"pass:{PASSPHRASE}", "-out", self.ca_key)
         self.hosts = {}
 
     def issuer(self, **more):
@@ -98,8 +98,8 @@ class Fleet:
         for key in ("mail", "login"):
             issued = (home / f"{key}.pem").read_text()
             assert "OK" in verify_with_openssl(self.ca.certificate, issued)
-            public = story.openssl("x509", "-noout", "-pubkey", stdin=issued.encode())
-            assert public == story.openssl("pkey", "-in", home / f"{key}.key", "-pubout")
+            public = host_side.openssl("x509", "-noout", "-pubkey", stdin=issued.encode())
+            assert public == host_side.openssl("pkey", "-in", home / f"{key}.key", "-pubout")
         prefix, objects = f"records/{key_id(home / 'mail.key')}/", inspect_vault(self.scene.vault_path).objects
         first, second = (json.loads(content) for path, content in sorted(objects.items()) if path.startswith(prefix))
         assert (len(first["certificates"]), len(second["certificates"])) == (0, 1)
@@ -167,13 +167,13 @@ def test_a_rotation_is_the_same_pass(fleet):
 
 def test_the_role_rotate_creates_the_vault_compares_hosts_and_runs_handlers(fleet):
     """Two hosts have moved in with the same decryption key, which is not archived, and the vault does not exist yet."""
-    shared = story.openssl("genpkey", "-algorithm", "X25519")
+    shared = host_side.openssl("genpkey", "-algorithm", "X25519")
     key_ids = []
     for name in ("a", "b"):
         mail, login = fleet.add(name)
         mail.update(algorithm="x25519", archive=False)
         Path(mail["key"]).write_bytes(shared)
-        Path(login["key"]).write_bytes(story.openssl("genpkey", *EC))
+        Path(login["key"]).write_bytes(host_side.openssl("genpkey", *EC))
         for item in (mail, login):
             del item["request"]
             Path(item["key"]).chmod(0o600)

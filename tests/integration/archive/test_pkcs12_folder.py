@@ -17,7 +17,7 @@ import time
 from pathlib import Path
 
 import yaml
-from plays import story
+from plays import host_side, story
 from plays.local_play import Controller
 
 PAGE = Path(__file__).parents[3] / "docs/how-to/move-in.md"
@@ -30,7 +30,7 @@ def make(path: Path, passphrase: str) -> None:
     key, certificate = path.with_suffix(".key"), path.with_suffix(".pem")
     story.create_key_and_certificate(key, certificate, path.stem, "RSA:2048", "keyEncipherment")
     inputs = ("-inkey", key, "-in", certificate, "-passout", f"pass:{passphrase}", "-out", path)
-    story.openssl("pkcs12", "-export", "-name", path.stem, *inputs)
+    host_side.openssl("pkcs12", "-export", "-name", path.stem, *inputs)
     key.unlink(), certificate.unlink()
 
 
@@ -68,8 +68,8 @@ def test_the_play_of_the_page(tmp_path: Path) -> None:
 
     wanted = list(passphrases)[FILES // 2]
     unlocked = ("-passin", f"pass:{passphrases[wanted]}", "-nocerts", "-nodes")
-    public_key = story.openssl("pkey", "-pubout", stdin=story.openssl("pkcs12", "-in", wanted, *unlocked))
-    key_id = story.canonical.hash_bytes(story.openssl("pkey", "-pubin", "-outform", "DER", stdin=public_key))
+    public_key = host_side.openssl("pkey", "-pubout", stdin=host_side.openssl("pkcs12", "-in", wanted, *unlocked))
+    key_id = story.canonical.hash_bytes(host_side.openssl("pkey", "-pubin", "-outform", "DER", stdin=public_key))
     for path in passphrases:
         path.unlink()
     request_id = scene.ask(host, [key_id], owner=OWNER)
@@ -78,5 +78,5 @@ def test_the_play_of_the_page(tmp_path: Path) -> None:
     back = host.folder / "back"
     into = {"keyops_recover_into": {"folder": str(back)}}
     controller.playbook(host, "recover", {"keyops_request_id": request_id, "keyops_state_dir": state, **into})
-    assert story.openssl("pkey", "-in", back / f"{key_id}.key", "-pubout") == public_key
+    assert host_side.openssl("pkey", "-in", back / f"{key_id}.key", "-pubout") == public_key
     assert (back / f"{key_id}.pem").exists()

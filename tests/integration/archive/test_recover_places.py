@@ -11,7 +11,7 @@ import re
 from pathlib import Path
 
 import pytest
-from plays import story
+from plays import host_side, story
 from plays.local_play import Controller
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths, record
@@ -75,7 +75,7 @@ def test_no_key_goes_into_the_pkcs12_file_that_it_was_archived_from(scene: story
     host, controller = scene.machine("office"), Controller(tmp_path)
     key, certificate, kept = (host.folder / name for name in ("a.key", "a.pem", "a.p12"))
     story.create_key_and_certificate(key, certificate, "anna", "EC:P-256", "keyAgreement")
-    story.openssl("pkcs12", "-export", "-inkey", key, "-in", certificate, "-passout", "pass:secret", "-out", kept)
+    host_side.openssl("pkcs12", "-export", "-inkey", key, "-in", certificate, "-passout", "pass:secret", "-out", kept)
     key.unlink(), certificate.unlink()
     listed = {"key": str(kept), "passphrase": "secret", "usage": "key_agreement"}
     (row,) = scene.archive(host, "a.p12", item=listed)["results"]

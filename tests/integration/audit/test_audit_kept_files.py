@@ -14,7 +14,7 @@ from auditing import discovering
 from faults.outside import key_id
 from issuers.authorities import authority
 from key_files import existing_keys
-from plays import story
+from plays import host_side, story
 from rotation.estate import TLS, Estate
 
 from ansible_collections.keyops.lifecycle.plugins.filter.delivered_keys import delivered_keys
@@ -162,7 +162,9 @@ def test_delivered_keys_are_no_findings(estate):
     estate.host.run("private_key", keys=removals, recovery_groups=estate.scene.groups(), _exports=rows)
     assert audit(estate, *items) == []
 
-    story.openssl("pkey", "-in", estate.authority.key, "-aes256", "-passout", "pass:other", "-out", exports[1]["dest"])
+    host_side.openssl(
+        "pkey", "-in", estate.authority.key, "-aes256", "-passout", "pass:other", "-out", exports[1]["dest"]
+    )
     assert audit(estate, *items) == [("KL024", "ben.key.pkcs8")]
 
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 from harness import prerequisites
-from plays import story
+from plays import host_side, story
 
 READER = Path(__file__).resolve().parents[2] / "reader" / "reader.pl"
 
@@ -65,7 +65,7 @@ def test_a_quorum_opens_a_key(archive: Archive, name: str, agents: tuple[int, ..
     key_id = archive.key_ids[name == "three.key"]
     opened = archive.read(key_id, *archive.agent_keys(*agents))
     assert opened.returncode == 0, opened.stderr
-    assert opened.stdout.encode() == story.openssl("pkey", "-in", archive.host.folder / name)
+    assert opened.stdout.encode() == host_side.openssl("pkey", "-in", archive.host.folder / name)
 
 
 def test_fewer_do_not(archive: Archive) -> None:

@@ -85,8 +85,8 @@ def check_certified(host: story.Machine, root: CaFiles) -> dict[str, str]:
         issued = (host.folder / f"{name}.pem").read_text()
         assert "OK" in verify_with_openssl(root.certificate, issued) and verify_with_certtool(root.certificate, issued)
         known[name] = key_id(host.folder / f"{name}.key")
-        public = story.openssl("x509", "-noout", "-pubkey", stdin=issued.encode())
-        assert public == story.openssl("pkey", "-in", host.folder / f"{name}.key", "-pubout")
+        public = host_side.openssl("x509", "-noout", "-pubkey", stdin=issued.encode())
+        assert public == host_side.openssl("pkey", "-in", host.folder / f"{name}.key", "-pubout")
     records = inspect_vault(host.vault_path).objects
     mine = [json.loads(content) for path, content in records.items() if path.startswith(f"records/{known['mail']}/")]
     assert len(mine[-1]["certificates"]) == 1
@@ -219,7 +219,7 @@ def test_cmp_and_a_challenge_password(scene: story.Scene, chain: tuple[CaFiles, 
     assert "OK" in verify_with_openssl(root.certificate, (folder / "tls.pem").read_text()) and not list(
         folder.glob("*.issued*")
     )
-    assert password.encode() in story.openssl("req", "-in", folder / "tls.csr", "-noout", "-text")
+    assert password.encode() in host_side.openssl("req", "-in", folder / "tls.csr", "-noout", "-text")
     found = host_side.run_flow("private_key_info", search={"paths": [str(folder)], "contents": True})
     encoded = [base64.b64encode(password[start : start + 12].encode()).decode() for start in range(3)]
     assert not [text for text in (secret, password, *encoded) if text in re.sub(r"\\+n", "", printed + repr(found))]
@@ -313,7 +313,7 @@ def test_the_pki_engine_signs_for_who_may(
         assert "OK" in verify_with_openssl(root, issued) and verify_with_certtool(root, issued)
 
     monkeypatch.setattr(story, "open_vault", lambda options, *more, **other: Server(read_server_options(options, {})))
-    person = story.openssl("req", "-new", "-key", mail["key"], "-subj", "/CN=Anna Example").decode()
+    person = host_side.openssl("req", "-new", "-key", mail["key"], "-subj", "/CN=Anna Example").decode()
     assert host.run("vault_certificates", vault=issuer, role="mail", requests=[person])["results"][0]["issued"]
     asked = {"requests": [Path(mail["request"]["path"]).read_text()]}
     with pytest.raises(VaultForbidden, match="keyops_vault_pki_roles"):
@@ -347,8 +347,8 @@ def test_a_refusal_by_the_pki_engine_keeps_the_other_certificates(
     play_vars["keyops_keys"] = [{**good, "key": str(host.folder / "bad.key"), "request": request}, good, mail]
     failed = Controller(scene.folder).start_playbook(host, "provision", play_vars)
     assert failed.process.wait(240) == 2 and "IssuerRefused" in failed.text() and "requests[0]" in failed.text()
-    public = story.openssl("x509", "-in", host.folder / "tls.pem", "-noout", "-pubkey")
-    assert public == story.openssl("pkey", "-in", good["key"], "-pubout")
+    public = host_side.openssl("x509", "-in", host.folder / "tls.pem", "-noout", "-pubkey")
+    assert public == host_side.openssl("pkey", "-in", good["key"], "-pubout")
     assert not (host.folder / "bad.pem").exists() and (host.folder / "mail.pem").exists()
     assert failed.text().count("NOT certified") == 1
     again = Controller(scene.folder).start_playbook(host, "provision", play_vars)
@@ -361,7 +361,7 @@ def test_a_pki_engine_without_an_issuer_is_not_an_outage(
 ) -> None:
     cluster.root("POST", "sys/mounts/empty", {"type": "pki"})
     cluster.root("POST", "empty/roles/any", {"allow_any_name": True, "key_type": "any"})
-    csr = story.openssl("req", "-newkey", "ed25519", "-nodes", "-keyout", host.folder / "a.key", "-subj", "/CN=a")
+    csr = host_side.openssl("req", "-newkey", "ed25519", "-nodes", "-keyout", host.folder / "a.key", "-subj", "/CN=a")
     monkeypatch.setattr(story, "open_vault", lambda options, *more, **other: Server(read_server_options(options, {})))
     with pytest.raises(VaultError, match="no default issuer") as raised:
         host.run("vault_certificates", vault=as_root(cluster), mount="empty", role="any", requests=[csr.decode()])

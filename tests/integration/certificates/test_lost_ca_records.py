@@ -132,7 +132,7 @@ def test_new_records_are_announced_once(site):
 
 
 def test_the_ca_issues_and_nothing_signs_a_crl(lost, reported):
-    serial = story.openssl("x509", "-noout", "-serial", stdin=lost.read("stolen").encode())[7:-1].decode()
+    serial = host_side.openssl("x509", "-noout", "-serial", stdin=lost.read("stolen").encode())[7:-1].decode()
     named = f"serial {int(serial, 16):x} (CN=www)"
     for check_mode in (True, False):
         with pytest.raises(HostFailed, match=re.escape(named)) as failure:

@@ -12,7 +12,7 @@ import pytest
 from faults.outside import key_id
 from issuers.authorities import authority, create_csr, signed_by_openssl, verify_with_openssl
 from issuers.pki_server import enable_acme, is_listed, start_pki_server
-from plays import story
+from plays import host_side, story
 from plays.local_play import Controller
 
 pytestmark = pytest.mark.full
@@ -48,8 +48,8 @@ def test_issue_rotate_revoke(tmp_path: Path) -> None:
             """Return the installed certificate from the ACME server, which must be valid and match the key."""
             installed = (folder / "www.pem").read_text()
             assert "stdin: OK" in verify_with_openssl(server.root, installed, "-verify_hostname", "www.example.com")
-            public_key = story.openssl("pkey", "-in", folder / "www.key", "-pubout")
-            assert story.openssl("x509", "-noout", "-pubkey", stdin=installed.encode()) == public_key
+            public_key = host_side.openssl("pkey", "-in", folder / "www.key", "-pubout")
+            assert host_side.openssl("x509", "-noout", "-pubkey", stdin=installed.encode()) == public_key
             return installed
 
         controller.playbook(host, "provision", variables)

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 from issuers.authorities import authority, create_csr, signed_by_openssl
-from plays import story
+from plays import host_side, story
 from plays.local_play import Controller
 from vaults.openbao_cluster import Cluster
 from vaults.privileges import run_role
@@ -74,7 +74,9 @@ def test_the_engine_revokes_only_its_own(cluster: Cluster, tmp_path: Path) -> No
     )
     serial = "0x" + bystander["serial_number"].replace(":", "")
     new = ("req", "-x509", "-newkey", "ed25519", "-nodes", "-keyout", tmp_path / "a.key", "-subj", "/CN=Engine")
-    twin, foreign = ({"certificate": story.openssl(*new, "-set_serial", number).decode()} for number in (serial, "7"))
+    twin, foreign = (
+        {"certificate": host_side.openssl(*new, "-set_serial", number).decode()} for number in (serial, "7")
+    )
     offered = [stored, unstored, twin, foreign]
     allowed, tasks_issuer = issuer(cluster, "issuer"), {"tasks": "/certify.yml"}
     undefined = {"pki": {"role": "stored"}}  # the play has no keyops_vault
@@ -100,7 +102,7 @@ def test_the_engine_revokes_only_its_own(cluster: Cluster, tmp_path: Path) -> No
     digests = [hashlib.sha256(ssl.PEM_cert_to_DER_cert(row["certificate"])).hexdigest() for row in offered]
     assert [row["digest"] for row in rows["first"]] == digests
     assert allowed["pki"]["vault"]["secret_id"] not in printed
-    crl = story.openssl(
+    crl = host_side.openssl(
         "crl", "-noout", "-text", stdin=cluster.root("GET", "pki/cert/crl")["data"]["certificate"].encode()
     )
     listed = [row["serial_number"].replace(":", "").upper().encode() in crl for row in (stored, unstored, bystander)]

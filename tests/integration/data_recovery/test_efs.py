@@ -24,7 +24,7 @@ from encrypted_data.efs_image import CIPHERS, EfsFile, build_content, create_ima
 from hsm import tokens
 from leak_hunt import hunter, key_numbers
 from leak_hunt.needles import Secret
-from plays import story
+from plays import host_side, story
 from plays.local_play import Controller, task
 
 PAGE = Path(__file__).resolve().parents[3] / "docs/reference/data-recovery.md"
@@ -110,7 +110,7 @@ def issue(folder: Path, request: Path, certificate: Path) -> None:
     if not authority.exists():
         story.create_key_and_certificate(key, authority, "authority", "EC:P-256", "keyCertSign")
     signed_by = ("-CA", authority, "-CAkey", key, "-copy_extensions", "copy", "-days", "30")
-    story.openssl("x509", "-req", "-in", request, *signed_by, "-out", certificate)
+    host_side.openssl("x509", "-req", "-in", request, *signed_by, "-out", certificate)
 
 
 def files_of(certificates: dict[str, str]) -> list[EfsFile]:
@@ -146,8 +146,10 @@ def _case(tmp_path_factory: pytest.TempPathFactory) -> Case:
     image, short = folder / "volume.ntfs", folder / "short.ntfs"
     create_image(image, files)
     short.write_bytes(image.read_bytes()[: (3 << 20) + 1000])
-    public = [story.openssl("x509", "-in", keys / f"{name}.pem", "-noout", "-pubkey") for name in OWNERS]
-    ids = [hashlib.sha256(story.openssl("pkey", "-pubin", "-outform", "DER", stdin=pem)).hexdigest() for pem in public]
+    public = [host_side.openssl("x509", "-in", keys / f"{name}.pem", "-noout", "-pubkey") for name in OWNERS]
+    ids = [
+        hashlib.sha256(host_side.openssl("pkey", "-pubin", "-outform", "DER", stdin=pem)).hexdigest() for pem in public
+    ]
     case = Case(folder, {file.path: file for file in files}, dict(zip(OWNERS, ids)), [sum_of(image), sum_of(short)])
 
     for name in ("anna-2023", "anna-2025"):
@@ -194,7 +196,9 @@ def test_the_keys_were_destroyed(case: Case) -> None:
 
 def test_the_certificates_are_as_windows_wants_them_and_no_more(case: Case) -> None:
     for name, usage in PURPOSES.items():
-        text = story.openssl("x509", "-in", case.folder / f"pc1/keys/{name}.pem", "-noout", "-ext", "extendedKeyUsage")
+        text = host_side.openssl(
+            "x509", "-in", case.folder / f"pc1/keys/{name}.pem", "-noout", "-ext", "extendedKeyUsage"
+        )
         shown = text.decode().split("\n")[1].strip()
         assert shown == {"msEFS": "Microsoft Encrypted File System", "msEFSRecovery": "1.3.6.1.4.1.311.10.3.4.1"}[usage]
 
@@ -209,7 +213,7 @@ def test_the_users_files_come_out_straight_from_the_request(case: Case) -> None:
 
 def test_a_missing_generation_is_told_by_its_certificate(case: Case) -> None:
     (failure,) = case.row("first")["failures"]
-    lost = story.openssl("x509", "-in", case.folder / "lost.pem", "-outform", "DER")
+    lost = host_side.openssl("x509", "-in", case.folder / "lost.pem", "-outform", "DER")
     assert failure["item"] == "Users/anna/2019/lost.txt" and failure["reason"] == "NoKeyForData"
     assert hashlib.sha1(lost).hexdigest() in failure["detail"]
 

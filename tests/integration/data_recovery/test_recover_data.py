@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 
 from encrypted_data import departed
-from plays import story
+from plays import host_side, story
 from plays.local_play import Controller, Play
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import person_notes
@@ -33,7 +33,7 @@ def test_one_run_waits_for_the_agents_and_the_next_ends_what_was_killed(tmp_path
     case = departed.create_case(tmp_path / "past", story.create_scene(tmp_path / "enrolled").agents)
     content = b"what she left"
     recipient = ("-recip", case.certificates / "mid.pem")
-    sealed = story.openssl("cms", "-encrypt", "-binary", "-outform", "DER", *recipient, stdin=content)
+    sealed = host_side.openssl("cms", "-encrypt", "-binary", "-outform", "DER", *recipient, stdin=content)
     case.folder.mkdir(mode=0o700)
     (case.folder / "left").write_bytes(content)  # as if an earlier run had been killed behind this output
     requester = case.scene.requester(case.worker)

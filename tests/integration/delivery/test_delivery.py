@@ -29,7 +29,7 @@ from leak_hunt import key_numbers
 from leak_hunt.hunter import Haystack, search
 from leak_hunt.needles import Secret
 from leak_hunt.watch import Sampler
-from plays import local_play, story
+from plays import host_side, local_play, story
 
 
 @dataclass
@@ -139,7 +139,7 @@ def station(tmp_path_factory: pytest.TempPathFactory) -> Station:
     archived = [{"key": new[0]["key"], "passphrase": made.passphrase}, {"key": new[1]["key"]}]
     host.run("key_archive", keys=archived, key_owner="alice@example.com", recovery_groups=scene.groups())
     for name, usage in (("mail", "keyEncipherment"), ("old", "keyAgreement")):
-        story.openssl(
+        host_side.openssl(
             *(
                 "req",
                 "-x509",
@@ -155,7 +155,7 @@ def station(tmp_path_factory: pytest.TempPathFactory) -> Station:
         )
     story.create_key_and_certificate(folder / "owner.key", folder / "owner.pem", "owner", "RSA:2048", "keyEncipherment")
     for name in made.ids:
-        plain = story.openssl("pkey", "-in", made.key(name), "-passin", f"pass:{made.passphrase}")
+        plain = host_side.openssl("pkey", "-in", made.key(name), "-passin", f"pass:{made.passphrase}")
         made.secrets += key_numbers.secrets_of(name, key_numbers.load(plain, None))
     texts = {"password": made.password, "passphrase": made.passphrase, "PIN": card.pin}
     made.secrets += [Secret(name, text.encode(), "text") for name, text in texts.items()]
@@ -189,7 +189,7 @@ def test_keys_are_delivered_once_and_nothing_leaks(station: Station) -> None:
     assert decrypt_password(station.folder / "password.p7m", station.folder / "owner.key") == generated
     assert outside.digest(mail.read_bytes()) == delivery["digest"]
     part = email.message_from_bytes(
-        story.openssl("cms", "-decrypt", "-in", mail, "-inkey", station.folder / "owner.key")
+        host_side.openssl("cms", "-decrypt", "-in", mail, "-inkey", station.folder / "owner.key")
     )
     (station.folder / "opened.p12").write_bytes(part.get_payload(decode=True))
     assert read_pkcs12(station.folder / "opened.p12", generated)[0] == {station.ids["mail"]}

@@ -20,7 +20,7 @@ from hsm import tokens
 from hsm.token_host import TokenHost
 from issuers.authorities import authority
 from plays import story
-from plays.story import openssl
+from plays.host_side import openssl
 from rotation.estate import TLS, Estate
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (

@@ -14,7 +14,7 @@ import pytest
 import yaml
 from agents import first_proofs
 from issuers.authorities import authority
-from plays import local_play, story
+from plays import host_side, local_play
 from rotation import removal_site
 from rotation.removal_site import Site
 
@@ -176,13 +176,13 @@ def test_retire_host_has_the_stages_in_the_order_that_the_unit_tests_follow():
 
 
 def _read_serial(certificate: Path) -> str:
-    return story.openssl("x509", "-in", certificate, "-noout", "-serial").decode().strip().removeprefix("serial=")
+    return host_side.openssl("x509", "-in", certificate, "-noout", "-serial").decode().strip().removeprefix("serial=")
 
 
 def _list_revoked(ca: Path) -> list[str]:
     serials = []
     for crl in ca.rglob("crl.pem"):
-        serials += re.findall(r"Serial Number: (\w+)", story.openssl("crl", "-in", crl, "-noout", "-text").decode())
+        serials += re.findall(r"Serial Number: (\w+)", host_side.openssl("crl", "-in", crl, "-noout", "-text").decode())
     return serials
 
 

@@ -24,7 +24,7 @@ from hsm import token_scene
 from leak_hunt import key_numbers
 from leak_hunt.hunter import Haystack, Hit, files_below, search
 from leak_hunt.needles import Secret
-from plays import local_play, story
+from plays import host_side, local_play, story
 
 
 class Hunt:
@@ -139,7 +139,7 @@ def _lose_and_recover(hunt: Hunt) -> None:
     certificate = hunt.folder / "asks.pem"
     story.create_key_and_certificate(hunt.folder / "ca.key", hunt.folder / "ca.pem", "ca", "EC:P-256", "keyCertSign")
     (hunt.folder / "usage").write_text("keyUsage=critical,digitalSignature\n")
-    story.openssl(
+    host_side.openssl(
         *(
             "x509",
             "-req",

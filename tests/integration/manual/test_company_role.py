@@ -19,7 +19,7 @@ from pathlib import Path
 
 import pytest
 from manual.tutorial import read_sections
-from plays import story
+from plays import host_side, story
 
 ROOT = Path(__file__).parents[3]
 
@@ -42,14 +42,14 @@ def test_the_scenario(tmp_path: Path, calls_apply: bool) -> None:
         stored = [path.split("/") for (path,) in vault.execute("SELECT path FROM object ORDER BY path")]
     key_ids = []
     for name in ("mail", "sales"):
-        public_key = story.openssl("pkey", "-in", scenario / f"mail/{name}.key", "-pubout", "-outform", "DER")
+        public_key = host_side.openssl("pkey", "-in", scenario / f"mail/{name}.key", "-pubout", "-outform", "DER")
         key_ids.append(hashlib.sha256(public_key).hexdigest())
     # The keys that are there are the only ones that were ever archived, and both agents have approved both requests.
     assert {path[1] for path in stored if path[0] == "records"} == set(key_ids)
     assert len([path for path in stored if path[:-1] == ["requests"]]) == 2
     approved = [path[2] for path in stored if path[0] == "approvals" and path[1] != "proof"]
     assert sorted(approved) == sorted(key_ids * 2)
-    story.openssl("verify", "-x509_strict", "-CAfile", scenario / "keyops/ca.pem", scenario / "mail/mail.pem")
+    host_side.openssl("verify", "-x509_strict", "-CAfile", scenario / "keyops/ca.pem", scenario / "mail/mail.pem")
 
 
 def test_no_agent_approves_by_itself_elsewhere(tmp_path: Path) -> None:

@@ -18,7 +18,7 @@ import yaml
 from faults.outside import key_id
 from manual.runner_jobs import Workflow
 from manual.team_example import Team, start_team
-from plays import story
+from plays import host_side
 
 pytestmark = pytest.mark.full
 
@@ -92,7 +92,7 @@ def _assert_members_accept_each_other(team: Team) -> None:
     certificates = [team.hosts / member / "tls.pem" for member in _MEMBERS]
     for member in _MEMBERS:
         files = ("-CAfile", team.hosts / member / "roots.pem", "-CRLfile", team.hosts / member / "crls.pem")
-        assert story.openssl("verify", "-crl_check_all", *files, *certificates).count(b": OK") == len(_MEMBERS)
+        assert host_side.openssl("verify", "-crl_check_all", *files, *certificates).count(b": OK") == len(_MEMBERS)
 
 
 def _share_key(team: Team, workflow: Workflow) -> str:

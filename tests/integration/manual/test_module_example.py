@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 import yaml
 from issuers.new_fleet import NewFleet
-from plays import own_plays, story
+from plays import host_side, own_plays
 from plays.local_play import CHECKOUT, task
 from plays.own_plays import build_play, include
 
@@ -49,7 +49,7 @@ def test_the_example_changes_nothing_in_a_second_run(fleet: NewFleet, tmp_path: 
 
     first = run(fleet, *plays)
     assert re.search(r"\[Add the certificate to the archive\] \*+ changed", first)
-    story.openssl("verify", "-CAfile", tmp_path / "testing/ca.pem", tmp_path / "mail/mail.pem")
+    host_side.openssl("verify", "-CAfile", tmp_path / "testing/ca.pem", tmp_path / "mail/mail.pem")
     assert " changed=0 " in run(fleet, *plays)
 
 

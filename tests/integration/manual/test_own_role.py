@@ -20,7 +20,7 @@ import yaml
 from faults.outside import key_id
 from issuers import authorities
 from manual.tutorial import read_blocks
-from plays import story
+from plays import host_side, story
 from plays.local_play import CHECKOUT
 from plays.project import Project
 
@@ -93,7 +93,9 @@ def test_the_example_roles_scenario_loses_and_recovers_its_key(tmp_path: Path) -
     assert re.search(r"idempotence.*Executed: Successful|Idempotence completed successfully", output)
     assert re.search(r"TASK \[Lose the key\].*\nchanged", output)
     assert _list_archived_keys(scenario / "keyops/vault.db") == {key_id(scenario / "web1/uploads.key")}
-    story.openssl("verify", "-purpose", "sslserver", "-CAfile", scenario / "keyops/ca.pem", scenario / "web1/tls.pem")
+    host_side.openssl(
+        "verify", "-purpose", "sslserver", "-CAfile", scenario / "keyops/ca.pem", scenario / "web1/tls.pem"
+    )
 
 
 def _write_files(text: str, directory: Path) -> None:
@@ -111,9 +113,9 @@ def _read_commands(text: str) -> list[str]:
 
 def _verify_certificate(project: Project) -> None:
     certificate, root = project.keys / "tls.pem", project.directory / "ca/ca.pem"
-    public_key = story.openssl("pkey", "-in", project.keys / "tls.key", "-pubout")
-    assert story.openssl("x509", "-in", certificate, "-noout", "-pubkey") == public_key
-    story.openssl("verify", "-CAfile", root, "-verify_hostname", "shop.example.com", certificate)
+    public_key = host_side.openssl("pkey", "-in", project.keys / "tls.key", "-pubout")
+    assert host_side.openssl("x509", "-in", certificate, "-noout", "-pubkey") == public_key
+    host_side.openssl("verify", "-CAfile", root, "-verify_hostname", "shop.example.com", certificate)
 
 
 def _list_archived_keys(vault: Path) -> set[str]:

@@ -21,7 +21,7 @@ from pathlib import Path
 import pytest
 from harness import prerequisites
 from manual.program_items import read_item_below
-from plays import story
+from plays import host_side, story
 from rotation.scheduling import WITH_ENV, ScheduleController, read_objects
 
 pytestmark = pytest.mark.full
@@ -74,7 +74,7 @@ def run(*command: object, stdin: bytes = b"") -> bytes:
 
 def read_fingerprint(certificate: bytes) -> str:
     """Return the SHA-256 fingerprint of a PEM certificate, as OpenSSL prints it."""
-    line = story.openssl("x509", "-noout", "-fingerprint", "-sha256", stdin=certificate).decode()
+    line = host_side.openssl("x509", "-noout", "-fingerprint", "-sha256", stdin=certificate).decode()
     return line.strip().partition("=")[2]
 
 
@@ -180,8 +180,8 @@ def generate_shibboleth_keys(shib_keygen: Path, directory: Path) -> None:
 
 def generate_bacula_key(key: Path, certificate: Path) -> None:
     """Generate a key and its certificate with the commands in Bacula's manual."""
-    story.openssl("genrsa", "-out", key, 2048)
-    story.openssl("req", "-new", "-key", key, "-x509", "-subj", f"/CN={key.stem}", "-out", certificate)
+    host_side.openssl("genrsa", "-out", key, 2048)
+    host_side.openssl("req", "-new", "-key", key, "-x509", "-subj", f"/CN={key.stem}", "-out", certificate)
 
 
 @pytest.mark.needs("age")
@@ -262,29 +262,31 @@ def test_xmlsec_decrypts_with_the_recovered_key_of_shibboleth(site: Site, shib_k
 def test_a_key_like_that_of_java_returns_as_der(site: Site) -> None:
     item = site.read_item("Java's `getEncoded()`")
     key = Path(item["key"], "enc-2026.der")
-    story.openssl("pkcs8", "-topk8", "-nocrypt", "-outform", "DER", "-out", key, stdin=story.openssl("genrsa", 2048))
-    encrypted = story.openssl("pkeyutl", "-encrypt", "-inkey", key, stdin=SECRET.encode())
+    host_side.openssl(
+        "pkcs8", "-topk8", "-nocrypt", "-outform", "DER", "-out", key, stdin=host_side.openssl("genrsa", 2048)
+    )
+    encrypted = host_side.openssl("pkeyutl", "-encrypt", "-inkey", key, stdin=SECRET.encode())
 
     site.declare([item], vouched=[])
     site.archive_delete_and_recover(key)
 
-    story.openssl("pkcs8", "-nocrypt", "-inform", "DER", "-in", key)
-    assert story.openssl("pkeyutl", "-decrypt", "-inkey", key, stdin=encrypted).decode() == SECRET
+    host_side.openssl("pkcs8", "-nocrypt", "-inform", "DER", "-in", key)
+    assert host_side.openssl("pkeyutl", "-decrypt", "-inkey", key, stdin=encrypted).decode() == SECRET
 
 
 def test_a_key_like_that_of_sealed_secrets_is_recovered(site: Site) -> None:
     item = site.read_item("Sealed Secrets")
     key = Path(item["key"], "key-x7k2p/tls.key")
     key.parent.mkdir()
-    story.openssl("genrsa", "-traditional", "-out", key, 2048)
+    host_side.openssl("genrsa", "-traditional", "-out", key, 2048)
     extensions = ["-addext", "keyUsage=critical,encipherOnly", "-addext", "basicConstraints=critical,CA:TRUE"]
-    story.openssl("req", "-x509", "-key", key, "-subj", "/", *extensions, "-out", key.with_suffix(".crt"))
-    encrypted = story.openssl("pkeyutl", "-encrypt", "-inkey", key, stdin=SECRET.encode())
+    host_side.openssl("req", "-x509", "-key", key, "-subj", "/", *extensions, "-out", key.with_suffix(".crt"))
+    encrypted = host_side.openssl("pkeyutl", "-encrypt", "-inkey", key, stdin=SECRET.encode())
 
     site.declare([item], vouched=[], keyops_vouched_certificates=["encipherOnly"])
     site.archive_delete_and_recover(key)
 
-    assert story.openssl("pkeyutl", "-decrypt", "-inkey", key, stdin=encrypted).decode() == SECRET
+    assert host_side.openssl("pkeyutl", "-decrypt", "-inkey", key, stdin=encrypted).decode() == SECRET
 
 
 def test_a_pattern_for_both_keys_of_shibboleth_does_not_archive_the_signing_key(site: Site, shib_keygen: Path) -> None:

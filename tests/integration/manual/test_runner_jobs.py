@@ -21,7 +21,7 @@ import pytest
 import yaml
 from manual.runner_jobs import Workflow
 from manual.team_example import Team, start_team
-from plays import story
+from plays import host_side
 from vaults import openbao_snapshot
 from vaults.openbao_cluster import wait
 
@@ -137,7 +137,7 @@ def _rotate_tls_key(team: Team, workflow: Workflow) -> dict:
     rotated = workflow.run("rotate", keyops_rotate_only=str(team.hosts / _TLS_KEY), keyops_rotate_before=now)
 
     assert (rotated["outcome"], rotated["failed_keys"]) == ("done", [])
-    certified_key = story.openssl("x509", "-in", team.hosts / "web1/tls.pem", "-noout", "-pubkey")
+    certified_key = host_side.openssl("x509", "-in", team.hosts / "web1/tls.pem", "-noout", "-pubkey")
     assert old_key != certified_key == team.read_public_key(_TLS_KEY)
     team.verify("web1/tls.pem", "-purpose", "sslserver", "-verify_hostname", "web1.example.com")
     return rotated["log_head"]

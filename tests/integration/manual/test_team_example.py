@@ -19,7 +19,7 @@ import pytest
 from harness import soak
 from manual.page_shell import Shell
 from manual.team_example import CHECKOUT, Team, read_commands, start_team
-from plays import story
+from plays import host_side
 
 pytestmark = pytest.mark.full
 
@@ -105,7 +105,7 @@ def _renew_in_ci(team: Team, job: Shell) -> None:
     assert "2 recoverable" in output
     assert "CRL expires" in output
     assert "ansible-playbook keyops.lifecycle.agents" in output  # without the path of this checkout
-    certified_key = story.openssl("x509", "-in", team.hosts / "web1/tls.pem", "-noout", "-pubkey")
+    certified_key = host_side.openssl("x509", "-in", team.hosts / "web1/tls.pem", "-noout", "-pubkey")
     assert old_key != certified_key == team.read_public_key("web1/tls.key")
     team.verify("web1/tls.pem", "-purpose", "sslserver", "-verify_hostname", "web1.example.com")
     job.run("test -d .state/keyops-controller/heads\ntest -s keyops-audit/report.html\ntest -s keyops-audit/junit.xml")

@@ -24,7 +24,7 @@ import yaml
 from faults.outside import key_id
 from issuers.pebble import start_pebble
 from manual.tutorial import read_blocks
-from plays import story
+from plays import host_side, story
 from plays.local_play import Controller
 
 pytestmark = pytest.mark.full
@@ -71,7 +71,7 @@ def test_an_acme_certificate_replaces_the_placeholder(tmp_path: Path) -> None:
     key = read_directive(tls_site, "ssl_certificate_key")
     name = read_directive(tls_site, "server_name")
     run_playbook("apply", variables, tmp_path)
-    story.openssl("verify", "-CAfile", certificate, "-verify_hostname", name, certificate)
+    host_side.openssl("verify", "-CAfile", certificate, "-verify_hostname", name, certificate)
 
     http_site = read_example("Let's Encrypt", "nginx", tmp_path)
     variables.update(yaml.safe_load(read_example("Let's Encrypt", "yaml", tmp_path)))
@@ -80,9 +80,11 @@ def test_an_acme_certificate_replaces_the_placeholder(tmp_path: Path) -> None:
         variables["keyops_issuer"]["acme"].update(pebble.settings)
         run_playbook("apply", variables, tmp_path)
 
-    story.openssl("verify", "-CAfile", pebble.root, "-untrusted", certificate, "-verify_hostname", name, certificate)
-    certified_key = story.openssl("x509", "-in", certificate, "-noout", "-pubkey")
-    assert certified_key == story.openssl("pkey", "-in", key, "-pubout")
+    host_side.openssl(
+        "verify", "-CAfile", pebble.root, "-untrusted", certificate, "-verify_hostname", name, certificate
+    )
+    certified_key = host_side.openssl("x509", "-in", certificate, "-noout", "-pubkey")
+    assert certified_key == host_side.openssl("pkey", "-in", key, "-pubout")
 
 
 def test_a_rotation_reloads_the_container_and_keeps_its_access(tmp_path: Path) -> None:

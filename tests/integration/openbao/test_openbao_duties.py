@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 from luks import archived_disks
-from plays import story
+from plays import host_side, story
 from plays.local_play import CHECKOUT
 from vaults.openbao_cluster import Cluster
 from vaults.openbao_duties import log_in
@@ -107,14 +107,14 @@ def test_each_playbook_needs_only_the_login_of_its_duty(team: Team) -> None:
     team.run("auditor", "status verify_log audit", **paths)
     assert all((team.directory / path).exists() for path in paths.values())
 
-    public_key = story.openssl("pkey", "-in", team.key, "-pubout")
+    public_key = host_side.openssl("pkey", "-in", team.key, "-pubout")
     team.key.unlink()
     output = team.run("restorer", "request", keyops_host="mail1", keyops_reason="lost")
     assert "agent-1, agent-2 can answer on the vault server" in output
     assert "agents with -e keyops_letters_dir=" in output
     team.approve(output, "mail1")
     assert "letters of this request" not in team.run("restorer", "recover", keyops_host="mail1")
-    assert story.openssl("pkey", "-in", team.key, "-pubout") == public_key
+    assert host_side.openssl("pkey", "-in", team.key, "-pubout") == public_key
     check_release_of_disk_key(team)
     check_writers_of_incidents(team)
 

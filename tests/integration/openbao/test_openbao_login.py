@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 from faults.fault_runs import Child
 from harness import soak
-from plays import story
+from plays import host_side
 from plays.local_play import CHECKOUT, task
 from vaults.openbao_faults import FaultyCluster
 
@@ -57,7 +57,7 @@ def _approle(cluster: FaultyCluster, dummy: Path) -> dict:
 def _cert(cluster: FaultyCluster, folder: Path) -> dict:
     """A client certificate that openssl makes."""
     key, certificate = folder / "client.key", folder / "client.pem"
-    story.openssl(
+    host_side.openssl(
         *("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", 2),
         *("-subj", "/CN=writer", "-addext", "extendedKeyUsage=clientAuth", "-keyout", key, "-out", certificate),
     )
@@ -69,15 +69,15 @@ def _cert(cluster: FaultyCluster, folder: Path) -> dict:
 def _jwt(cluster: FaultyCluster, folder: Path) -> dict:
     """A JSON Web Token that openssl signs."""
     key = folder / "issuer.key"
-    story.openssl("genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048", "-out", key)
-    public = story.openssl("pkey", "-in", key, "-pubout").decode()
+    host_side.openssl("genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048", "-out", key)
+    public = host_side.openssl("pkey", "-in", key, "-pubout").decode()
     cluster.root("POST", "auth/jwt/config", {"jwt_validation_pubkeys": [public]})
     role = {"role_type": "jwt", "user_claim": "sub", "bound_audiences": ["keyops"], "token_policies": ["writer"]}
     cluster.root("POST", "auth/jwt/role/writer", role)
     now = int(time.time())
     parts = [{"alg": "RS256", "typ": "JWT"}, {"sub": "w", "aud": "keyops", "iat": now, "nbf": now, "exp": now + 600}]
     text = ".".join(_url64(json.dumps(part).encode()) for part in parts)
-    signature = story.openssl("dgst", "-sha256", "-sign", key, stdin=text.encode())
+    signature = host_side.openssl("dgst", "-sha256", "-sign", key, stdin=text.encode())
     return {"auth_method": "jwt", "role": "writer", "jwt": f"{text}.{_url64(signature)}"}
 
 

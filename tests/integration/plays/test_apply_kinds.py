@@ -23,7 +23,7 @@ from issuers.new_fleet import build_issuer, verifies
 from issuers.pebble import start_pebble
 from issuers.scripted_acme import identify_for_renewal, start_scripted_server
 from luks import luks_images
-from plays import story
+from plays import host_side, story
 from plays.project import Project, list_names, read_certificate
 
 pytestmark = pytest.mark.full
@@ -83,8 +83,8 @@ def assert_certified(item, root, days_later=0):
     verdict = authorities.verify_with_openssl(root, certificate.read_text(), "-attime", str(int(moment.timestamp())))
     assert "stdin: OK" in verdict
     assert sorted(list_names(certificate)) == sorted(item["names"])
-    certified = story.openssl("x509", "-in", certificate, "-noout", "-pubkey")
-    assert certified == story.openssl("pkey", "-in", item["key"], "-pubout")
+    certified = host_side.openssl("x509", "-in", certificate, "-noout", "-pubkey")
+    assert certified == host_side.openssl("pkey", "-in", item["key"], "-pubout")
 
 
 def count_issued(ca_directory):
@@ -151,7 +151,7 @@ class Token:
     def assert_holds(self, label, item):
         """Assert that the key and the certificate with this label are those of the item's certificate file."""
         certificate = item["certificate"]
-        assert self._read("cert", label) == story.openssl("x509", "-in", certificate, "-outform", "DER")
+        assert self._read("cert", label) == host_side.openssl("x509", "-in", certificate, "-outform", "DER")
         listing = self._run_tool("--list-objects", "--type", "pubkey")
         (public_key,) = [entry for entry in listing.split("Public Key Object") if re.search(f" {label}\n", entry)]
         assert f"{read_certified_key(item).public_numbers().x:x}" in public_key
@@ -296,7 +296,7 @@ def test_old_passphrase_encrypts_the_same_key_again(project):
     www.update(passphrase="the second passphrase", old_passphrase="the first passphrase")
     apply(project)
 
-    public_key = story.openssl("pkey", "-in", www["key"], "-passin", "pass:the second passphrase", "-pubout")
-    assert public_key == story.openssl("x509", "-in", www["certificate"], "-noout", "-pubkey")
+    public_key = host_side.openssl("pkey", "-in", www["key"], "-passin", "pass:the second passphrase", "-pubout")
+    assert public_key == host_side.openssl("x509", "-in", www["certificate"], "-noout", "-pubkey")
     assert Path(www["certificate"]).read_bytes() == certificate
     assert_idle(project)

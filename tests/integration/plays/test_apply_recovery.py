@@ -13,7 +13,7 @@ import shutil
 import pytest
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from issuers import authorities
-from plays import story
+from plays import host_side, story
 from plays.project import Project, read_certificate
 
 pytestmark = pytest.mark.full
@@ -195,7 +195,7 @@ def test_an_overwritten_key_returns_with_its_certificate(team):
     team.project.write("roles/site/tasks/main.yml", [call])
     certificates = []
     for is_overwriting in (False, True):
-        story.openssl(
+        host_side.openssl(
             *("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", key, "-out", certificate, "-subj", "/CN=app"),
             *("-addext", "keyUsage=keyEncipherment", "-addext", "basicConstraints=CA:FALSE", "-days", "3650"),
         )

@@ -23,7 +23,7 @@ import pytest
 import yaml
 from agents import command as agent_command
 from manual import tutorial
-from plays import story
+from plays import host_side
 from rotation.job_place import ScheduledJob
 
 CHECKOUT = Path(__file__).resolve().parents[3]
@@ -75,7 +75,7 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
         (site / name).mkdir()
     (site / "bin/sudo").symlink_to("/bin/false")
     ca = ["-newkey", "rsa:2048", "-nodes", "-subj", "/CN=CA", "-addext", "keyUsage=critical,keyCertSign"]
-    story.openssl("req", "-x509", *ca, "-keyout", site / "ca.key", "-out", site / "ca.pem")
+    host_side.openssl("req", "-x509", *ca, "-keyout", site / "ca.key", "-out", site / "ca.pem")
     write_inventory(site)
     for agent in ("anna", "ben"):
         agent_command.enrol(site / "keyops" / agent, PASSPHRASE)
@@ -87,7 +87,7 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 def test_a_key_is_recovered_with_the_id_from_the_file(site: Path) -> None:
     key = site / "keys/mail.key"
-    public_key = story.openssl("pkey", "-in", key, "-pubout")
+    public_key = host_side.openssl("pkey", "-in", key, "-pubout")
     key.unlink()
     output = play(site, "request", host="mail1", reason="disk failed")
     request_id = json.loads((site / "state/keyops-controller/ids.jsonl").read_text())["request_id"]
@@ -96,7 +96,7 @@ def test_a_key_is_recovered_with_the_id_from_the_file(site: Path) -> None:
     for agent in ("anna", "ben"):
         agent_command.approve(site / "keyops" / agent, site / "keys/vault.db", request_id, PASSPHRASE)
     play(site, "recover", host="mail1", request_id=request_id)
-    assert story.openssl("pkey", "-in", key, "-pubout") == public_key
+    assert host_side.openssl("pkey", "-in", key, "-pubout") == public_key
 
 
 def test_a_scheduled_job_keeps_the_head_and_detects_truncation(site: Path, tmp_path: Path) -> None:

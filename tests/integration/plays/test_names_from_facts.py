@@ -14,7 +14,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from plays import story
+from plays import host_side, story
 from plays.local_play import CHECKOUT
 
 pytestmark = pytest.mark.full
@@ -25,7 +25,7 @@ def test_only_provision_and_rotate_gather_facts(tmp_path: Path) -> None:
     scene = story.create_scene(tmp_path)
     keys = tmp_path / "keys"
     keys.mkdir()
-    story.openssl(
+    host_side.openssl(
         *("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=CA"),
         *("-days", "900", "-addext", "keyUsage=critical,keyCertSign,cRLSign"),
         *("-addext", "basicConstraints=critical,CA:true", "-keyout", tmp_path / "ca.key", "-out", tmp_path / "ca.pem"),
@@ -79,9 +79,9 @@ def test_only_provision_and_rotate_gather_facts(tmp_path: Path) -> None:
         """Check the names in both certificates, and return their keys' IDs."""
         key_ids = set()
         for name in ("peer", "www"):
-            text = story.openssl("x509", "-noout", "-ext", "subjectAltName", "-in", keys / f"{name}.pem").decode()
+            text = host_side.openssl("x509", "-noout", "-ext", "subjectAltName", "-in", keys / f"{name}.pem").decode()
             assert text.split()[-1] == f"DNS:{HOST_NAME}.example.com"
-            der = story.openssl("pkey", "-pubout", "-outform", "DER", "-in", keys / f"{name}.key")
+            der = host_side.openssl("pkey", "-pubout", "-outform", "DER", "-in", keys / f"{name}.key")
             key_ids.add(hashlib.sha256(der).hexdigest())
         return key_ids
 

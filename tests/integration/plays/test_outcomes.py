@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from agents import command
 from faults.outside import key_id
-from plays import story
+from plays import host_side, story
 from plays.local_play import Controller, parse_changed_counts
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
@@ -75,7 +75,7 @@ def test_a_renamed_and_rebuilt_host_is_restored(site: Site) -> None:
         agent.approve(site.scene.vault_path, re.search(r"Request ID: ([0-9a-f]{64})", asked)[1], "mail1")
     assert f"{known[:16]}: recovered" in site.play("restore_host", 0, keyops_key_owner="mail1")
     assert key_id(site.key) == known
-    story.openssl("genpkey", "-algorithm", "X25519", "-out", site.key)
+    host_side.openssl("genpkey", "-algorithm", "X25519", "-out", site.key)
     assert f"Not restored: {site.key}" in site.play("restore_host", 2)
 
 

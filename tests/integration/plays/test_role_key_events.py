@@ -19,7 +19,7 @@ import pytest
 from agents import first_proofs
 from faults.outside import key_id
 from issuers import authorities
-from plays import story
+from plays import host_side, story
 from plays.local_play import CHECKOUT
 from plays.project import Project
 
@@ -80,15 +80,15 @@ class Application:
         file = self.directory / "data.key"
         assert "BEGIN ENCRYPTED PRIVATE KEY" in file.read_text()
         assert (file.owner(), file.stat().st_mode & 0o777) == ("nobody", 0o640)
-        return story.openssl("pkey", "-in", file, "-passin", "stdin", "-pubout", stdin=self.passphrase.encode())
+        return host_side.openssl("pkey", "-in", file, "-passin", "stdin", "-pubout", stdin=self.passphrase.encode())
 
     def read_tls_key(self, day: int = 0) -> bytes:
         """Return the public key, after checking that it has a valid certificate for the application's name."""
-        public_key = story.openssl("pkey", "-in", self.directory / "tls.key", "-pubout")
+        public_key = host_side.openssl("pkey", "-in", self.directory / "tls.key", "-pubout")
         certificate = self.directory / "tls.pem"
-        assert story.openssl("x509", "-in", certificate, "-noout", "-pubkey") == public_key
+        assert host_side.openssl("x509", "-in", certificate, "-noout", "-pubkey") == public_key
         name = ("-verify_hostname", f"{self.name}.example.com")
-        story.openssl("verify", "-no_check_time", "-CAfile", self.ca.certificate, *name, certificate)
+        host_side.openssl("verify", "-no_check_time", "-CAfile", self.ca.certificate, *name, certificate)
         assert self.verify(certificate, day).endswith(": OK\n")
         return public_key
 
@@ -286,5 +286,5 @@ def _retire_host(fleet: Fleet) -> None:
     assert list(fleet.project.keys.rglob("*.key")) == []
     for application, certificate in zip(fleet.applications, certificates, strict=True):
         (crl,) = application.ca.folder.glob("ca-records/*/crl.pem")
-        serial = story.openssl("x509", "-in", certificate, "-noout", "-serial").strip().removeprefix(b"serial=")
-        assert serial in story.openssl("crl", "-in", crl, "-noout", "-text")
+        serial = host_side.openssl("x509", "-in", certificate, "-noout", "-serial").strip().removeprefix(b"serial=")
+        assert serial in host_side.openssl("crl", "-in", crl, "-noout", "-text")

@@ -11,7 +11,7 @@ import secrets
 import pytest
 from faults.outside import key_id
 from issuers import authorities
-from plays import story
+from plays import host_side, story
 from plays.project import Project
 
 pytestmark = pytest.mark.full
@@ -86,7 +86,7 @@ def test_the_other_keys_are_renewed_archived_and_audited(site):
     site.fail("apply")
     assert (keys / "applied.key").exists()
 
-    story.openssl("genpkey", "-algorithm", "X25519", "-out", keys / "new.key")
+    host_side.openssl("genpkey", "-algorithm", "X25519", "-out", keys / "new.key")
     site.project.hosts["web1"]["keyops_keys"].append({"key": f"{keys}/new.key", "usage": "key_agreement"})
     assert "new.key" in site.fail("archive")
 

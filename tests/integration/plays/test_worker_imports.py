@@ -15,7 +15,7 @@ import time
 from pathlib import Path
 
 import pytest
-from plays import story
+from plays import host_side, story
 from plays.local_play import CHECKOUT, OWN_PYTHON
 
 HOSTS = ("host1", "host2", "host3", "host4")
@@ -48,7 +48,7 @@ def write_inventory(directory: Path, ca_host: str | None, **further: object) -> 
     scene = story.create_scene(directory, 2)
     ca = {"key": f"{directory}/ca.key", "certificate": f"{directory}/ca.pem"}
     options = "-x509 -newkey ed25519 -nodes -subj /CN=ca -days 999 -addext keyUsage=keyCertSign,cRLSign"
-    story.openssl("req", *options.split(), "-keyout", ca["key"], "-out", ca["certificate"])
+    host_side.openssl("req", *options.split(), "-keyout", ca["key"], "-out", ca["certificate"])
     if ca_host:
         ca["host"] = ca_host
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import pkcs12
-from plays.story import openssl
+from plays.host_side import openssl
 from simulation.staff import accept_unrevocable
 
 from .recordings import Recording

@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 import pytest
-from plays import host_side, story
+from plays import host_side
 from rotation.renewing import Roles, Service
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
@@ -29,7 +29,7 @@ def test_a_new_crl_keeps_an_imported_revocation_and_its_reason(load: Load) -> No
     assert "certificate revoked" in old.verify_certificate("web1/superseded.pem")
     assert "certificate revoked" in old.verify_certificate("web1/stolen.pem")
     assert "OK" in old.verify_certificate("web1/valid.pem")
-    assert b"Superseded" in story.openssl("crl", "-in", crl, "-noout", "-text")
+    assert b"Superseded" in host_side.openssl("crl", "-in", crl, "-noout", "-text")
 
 
 def test_a_ca_with_a_copied_index_refuses_a_compromised_key(load: Load) -> None:

@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from plays.story import openssl
+from plays.host_side import openssl
 
 from .recordings import CODE, SINCE_2_0, Load
 

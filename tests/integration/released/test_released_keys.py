@@ -10,7 +10,7 @@ tests call the readers directly.
 
 from __future__ import annotations
 
-from plays import story
+from plays import host_side
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.status import activity
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import alarms, location_notes
@@ -25,9 +25,9 @@ from .recordings import RELEASES_SINCE_2_0, Load
 
 def test_a_shared_key_gets_the_chosen_certificate(load: Load) -> None:
     old = load("shared-key")
-    chosen = story.openssl("x509", "-in", old.directory / "mail1/mail.pem")
+    chosen = host_side.openssl("x509", "-in", old.directory / "mail1/mail.pem")
     old.play("provision")
-    assert story.openssl("x509", "-in", old.directory / "mail2/mail.pem") == chosen
+    assert host_side.openssl("x509", "-in", old.directory / "mail2/mail.pem") == chosen
 
 
 def test_the_index_selects_only_the_holder_of_a_recovered_key(load: Load) -> None:
@@ -40,7 +40,7 @@ def test_the_index_selects_only_the_holder_of_a_recovered_key(load: Load) -> Non
 def test_the_path_and_issuer_of_a_certificate_are_known(load: Load) -> None:
     old = load("shared-key")
     (item,) = old.facts["hosts"]["mail1"]["keyops_keys"]
-    certificate = story.openssl("x509", "-in", item["certificate"], "-outform", "DER")
+    certificate = host_side.openssl("x509", "-in", item["certificate"], "-outform", "DER")
     with old.open_vault() as vault:
         assert managed_keys.find_undeclared(vault, "mail1", []) == {item["key"]: item["certificate"]}
         assert issuer_notes.read(vault, [certificate])[certificate]

@@ -11,7 +11,7 @@ import shutil
 
 import pytest
 from hsm.token_host import TokenHost
-from plays import story
+from plays import host_side
 
 from .recordings import ID_DIGITS, SINCE_1_2, Load, Recording
 
@@ -23,8 +23,8 @@ def assert_switched(old: Recording, token: TokenHost) -> None:
     """Check that both hosts use the successor that the release generated, and that no note of the switch remains."""
     assert token.seen()["mail"]["Private"] == old.facts["new"][:ID_DIGITS]
     for host in HOSTS:
-        pem = story.openssl("x509", "-in", old.directory / host / "mail.pem", "-noout", "-pubkey")
-        der = story.openssl("pkey", "-pubin", "-outform", "DER", stdin=pem)
+        pem = host_side.openssl("x509", "-in", old.directory / host / "mail.pem", "-noout", "-pubkey")
+        der = host_side.openssl("pkey", "-pubin", "-outform", "DER", stdin=pem)
         assert hashlib.sha256(der).hexdigest() == old.facts["new"]
     assert not list(old.directory.glob("*/state/agreed/*"))
     assert "keyops-switch:" not in token.tool("--list-objects").stdout

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 import yaml
 from click.testing import CliRunner
-from plays import story
+from plays import host_side
 
 from keyops_agent import cli, dialogue
 
@@ -75,7 +75,7 @@ def read_private_keys(old: Recording) -> dict[Path, bytes]:
 
 def assert_message_decrypts(old: Recording) -> None:
     key = old.directory / "mail1/mail.key"
-    plaintext = story.openssl("pkeyutl", "-decrypt", "-inkey", key, "-in", old.directory / "message.bin")
+    plaintext = host_side.openssl("pkeyutl", "-decrypt", "-inkey", key, "-in", old.directory / "message.bin")
     assert plaintext == (old.directory / "message.txt").read_bytes()
 
 

@@ -356,7 +356,7 @@ def test_a_new_crl_has_the_old_revocations(fleet: story.Scene, has_crl: bool) ->
     for name in ("stolen/revoked.pem", "retired/www.pem", "stolen/unrevoked.pem"):
         assert "certificate revoked" in verify_with_crl(fleet.folder / name, crl)
     assert "OK" in verify_with_crl(fleet.folder / "web1/loaded.pem", crl)
-    text = story.openssl("crl", "-in", crl, "-noout", "-text").decode()
+    text = host_side.openssl("crl", "-in", crl, "-noout", "-text").decode()
     assert text.count("Key Compromise") == 1
     assert text.count("Cessation Of Operation") == 2
 

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 from faults import outside
 from issuers import authorities
-from plays.story import openssl
+from plays.host_side import openssl
 from simulation import services
 
 from .recordings import SINCE_2_0, Load, Recording

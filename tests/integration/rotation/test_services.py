@@ -18,8 +18,8 @@ from faults.killing import die_after, fork
 from faults.outside import inspect_vault, key_id
 from issuers.authorities import RSA, authority, signed_by_openssl
 from plays import story
+from plays.host_side import openssl
 from plays.local_play import Controller, parse_changed_counts
-from plays.story import openssl
 from rotation.estate import PASSWORD, TLS, Estate, keytool
 from rotation.renewing import Roles
 from rotation.rotating import EFFECTS

@@ -17,7 +17,7 @@ import pytest
 from agents import command
 from hsm import cards, tokens
 from hsm.token_host import TokenHost
-from plays import story
+from plays import host_side, story
 
 pytestmark = pytest.mark.full
 
@@ -65,9 +65,9 @@ def test_the_life_of_keys_on_a_card(anna: TokenHost, tmp_path: Path) -> None:
     asked[0]["usage"], asked[1]["usage"] = "signature", "authentication"
     assert anna.csr(*asked)["changed"] and not anna.csr(*asked)["changed"]
     for number in (0, 1):
-        story.openssl("req", "-in", tmp_path / f"{number}.csr", "-noout", "-verify")
+        host_side.openssl("req", "-in", tmp_path / f"{number}.csr", "-noout", "-verify")
     for number in (2, 3):
-        assert b"id-alg-noSignature" in story.openssl("req", "-in", tmp_path / f"{number}.csr", "-noout", "-text")
+        assert b"id-alg-noSignature" in host_side.openssl("req", "-in", tmp_path / f"{number}.csr", "-noout", "-text")
     remove(anna, *keys)
     assert not anna.seen()
 
@@ -91,13 +91,15 @@ def test_a_certificate_takes_the_place_of_the_last(own_card: TokenHost, tmp_path
         if serial == "22":
             # The last certificate was being removed: it has lost its label, and maybe its ID.
             with cards.pulled_out(own_card.store, changes):
-                story.openssl("x509", "-req", "-in", request, *authority, "-set_serial", "0x12", "-out", certificate)
+                host_side.openssl(
+                    "x509", "-req", "-in", request, *authority, "-set_serial", "0x12", "-out", certificate
+                )
                 assert error_of(own_card.store.call("hsm_certificate", keys=[item], state_dir=str(own_card.state)))[0]
         if serial == "33":
             remove(own_card, key)
         own_card.run(key)
         own_card.csr(asked)
-        story.openssl("x509", "-req", "-in", request, *authority, "-set_serial", f"0x{serial}", "-out", certificate)
+        host_side.openssl("x509", "-req", "-in", request, *authority, "-set_serial", f"0x{serial}", "-out", certificate)
         put = [own_card.store.call("hsm_certificate", keys=[item], state_dir=str(own_card.state)) for dummy in range(2)]
         assert [answer.get("changed") for answer in put] == [True, False], put
         listed = own_card.tool("--list-objects", "--type", "cert").stdout
@@ -128,7 +130,7 @@ def test_a_key_that_wants_its_pin_each_time_signs(tmp_path: Path) -> None:
         assert [row["action"] for row in kept["results"]] == ["kept"], kept
         answer = host.csr({**key, "path": str(tmp_path / "a.csr"), "subject": "CN=anna"})
         assert answer["changed"], answer
-    story.openssl("req", "-in", tmp_path / "a.csr", "-noout", "-verify")
+    host_side.openssl("req", "-in", tmp_path / "a.csr", "-noout", "-verify")
 
 
 def test_yubicos_library_keeps_no_usage_apart(tmp_path: Path) -> None:
@@ -203,7 +205,7 @@ def test_a_card_that_is_pulled_out_while_keys_are_removed(tmp_path: Path) -> Non
             request = {"key": other["key"], "pin": host.pin, "usage": "signature", "require_receipt": False}
             answer = host.csr({**request, "path": str(tmp_path / f"{changes}.csr"), "subject": "CN=anna"})
             assert answer.get("changed"), answer
-            story.openssl("req", "-in", tmp_path / f"{changes}.csr", "-noout", "-verify")
+            host_side.openssl("req", "-in", tmp_path / f"{changes}.csr", "-noout", "-verify")
 
 
 def list_changes(host: TokenHost, work: Callable[[], dict]) -> list[int]:

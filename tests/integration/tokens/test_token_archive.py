@@ -20,7 +20,7 @@ from faults import process_memory
 from hsm import token_scene
 from hsm.token_scene import Host
 from key_files import old_archive
-from plays import local_play, story
+from plays import host_side, local_play, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical, record
@@ -201,7 +201,7 @@ def test_a_key_from_a_file_goes_into_a_token(scene, host, tmp_path):
     made = host.machine.run("private_key", keys=[{"key": str(path), "usage": "key_transport", "algorithm": "rsa-2048"}])
     key_id = made["results"][0]["key_id"]
     _archive(scene, host, {"key": str(path)})
-    public_key = story.openssl("pkey", "-in", path, "-pubout", "-outform", "DER")
+    public_key = host_side.openssl("pkey", "-in", path, "-pubout", "-outform", "DER")
     message = token_scene.encrypt_with_openssl(tmp_path, public_key, b"for the file")
     path.unlink()
     nameless = {key_id: host.key(None, "spare")}
@@ -239,7 +239,7 @@ def test_a_key_from_a_token_goes_into_a_file_where_every_agent_allows_it(scene, 
         _recover(host, request_id, place)
     second.approve(scene.vault_path, request_id, "mail1", allow_file=True)
     assert _recover(host, request_id, place)[0]["changed"]
-    assert story.openssl("pkey", "-in", place[key_id]["key"], "-pubout", "-outform", "DER") == archived["mail"]
+    assert host_side.openssl("pkey", "-in", place[key_id]["key"], "-pubout", "-outform", "DER") == archived["mail"]
 
 
 @pytest.mark.full
@@ -259,7 +259,7 @@ def test_nss_gives_keys_out_and_takes_none_in(scene, host):
     _approve(scene, nss, request_id, allow_file=True)
     assert all(row["changed"] for row in _recover(nss, request_id, places))
     for key_id, public_key in zip(ids, made):
-        assert story.openssl("pkey", "-in", places[key_id]["key"], "-pubout", "-outform", "DER") == public_key
+        assert host_side.openssl("pkey", "-in", places[key_id]["key"], "-pubout", "-outform", "DER") == public_key
     # Into NSS: it sets SIGN on what it unwraps, whatever it is told. Nothing of the key is left there.
     place = {ids[0]: nss.key("back", token)}
     assert nss.remove("mail", token) == 2
@@ -315,14 +315,14 @@ def test_what_may_not_be_archived_is_refused_by_its_class(scene, host):
 def test_a_key_that_signs_as_another_object_of_its_token_is_refused(scene, host, tmp_path, certified, labels, refusal):
     """Whatever its own object says: another private key with the same public half signs, or a certificate does."""
     key, certificate, label = tmp_path / "twin.key", b"", list(labels)[-1]
-    story.openssl("genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048", "-out", key)
+    host_side.openssl("genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048", "-out", key)
     if certified:
         options = ("-subj", "/CN=twin", "-days", "9", "-addext", "keyUsage=critical,digitalSignature,keyCertSign")
-        certificate = story.openssl("req", "-x509", "-new", "-key", key, "-outform", "DER", *options)
+        certificate = host_side.openssl("req", "-x509", "-new", "-key", key, "-outform", "DER", *options)
     about = {"library": host.store.library, "token": "ops", "pin": host.pin, "labels": labels}
     host.store.python(_TWINS, key=key.read_text(), certificate=canonical.encode_base64(certificate), **about)
     assert _refused(scene, host, host.key(label, usage="key_transport"))["class"] == refusal
-    key_id = canonical.hash_bytes(story.openssl("pkey", "-in", key, "-pubout", "-outform", "DER"))
+    key_id = canonical.hash_bytes(host_side.openssl("pkey", "-in", key, "-pubout", "-outform", "DER"))
     assert not _records(scene, key_id)
     looking = {"keys": [], "tokens": [{"uri": host.store.uri("ops"), "pin": host.pin}], "authorized_keys": []}
     looking = {**looking, "search": None, "state_dir": str(host.machine.folder / "state")}

@@ -20,7 +20,7 @@ from guarded.bench import Bench, read_messages
 from harness import prerequisites
 from hsm import devices, token_host, token_scene
 from pkcs11 import _pkcs11
-from plays import story
+from plays import host_side, story
 from rotation.removal_site import advance_clock
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import key_pairs
@@ -66,8 +66,8 @@ class DeviceSite(Bench):
         return run_until_step(work, number, writes).was_killed
 
     def read_certified_id(self) -> str:
-        public_key = story.openssl("x509", "-in", self.item["certificate"], "-noout", "-pubkey")
-        return hashlib.sha256(story.openssl("pkey", "-pubin", "-outform", "DER", stdin=public_key)).hexdigest()
+        public_key = host_side.openssl("x509", "-in", self.item["certificate"], "-noout", "-pubkey")
+        return hashlib.sha256(host_side.openssl("pkey", "-pubin", "-outform", "DER", stdin=public_key)).hexdigest()
 
     def provision(self) -> str:
         """Provision the item, and return the ID of its key, which must be the certified one."""

@@ -26,7 +26,7 @@ from agents import command as agent_command
 from agents.correspondence import CODE
 from hsm import cards, token_host
 from hsm.token_host import TokenHost
-from plays import story
+from plays import host_side
 from plays.local_play import CHECKOUT
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
@@ -121,7 +121,7 @@ def test_the_same_playbooks_on_each_kind_of_token(kind: Callable, tmp_path: Path
         (tmp_path / name).mkdir()
     authority = [tmp_path / "ca.key", tmp_path / "ca.pem"]
     made = ["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc", "-subj", "/CN=ca"]
-    story.openssl(*made, "-addext", "keyUsage=critical,keyCertSign", "-keyout", authority[0], "-out", authority[1])
+    host_side.openssl(*made, "-addext", "keyUsage=critical,keyCertSign", "-keyout", authority[0], "-out", authority[1])
     with kind(tmp_path) as life:
         life.enrol_agents()
         life.play(life.first, "keyops.lifecycle.issue_cards")
@@ -161,13 +161,13 @@ def check_uses(token: TokenHost, folder: Path) -> None:
     keys = token.seen()
     for label in ("mail", "sign", "agree"):
         certificate = station / f"{label}.pem"
-        story.openssl("verify", "-CAfile", folder / "ca.pem", certificate)
-        public = story.openssl("x509", "-in", certificate, "-noout", "-pubkey")
-        der = story.openssl("pkey", "-pubin", "-outform", "DER", stdin=public)
-        assert story.openssl("dgst", "-sha256", "-r", stdin=der)[:40].decode() == keys[label]["Private"]
+        host_side.openssl("verify", "-CAfile", folder / "ca.pem", certificate)
+        public = host_side.openssl("x509", "-in", certificate, "-noout", "-pubkey")
+        der = host_side.openssl("pkey", "-pubin", "-outform", "DER", stdin=public)
+        assert host_side.openssl("dgst", "-sha256", "-r", stdin=der)[:40].decode() == keys[label]["Private"]
         assert listed.count(keys[label]["Private"]) == 1
-    ca_digest = story.openssl(
-        "dgst", "-sha256", "-r", stdin=story.openssl("x509", "-in", folder / "ca.pem", "-outform", "DER")
+    ca_digest = host_side.openssl(
+        "dgst", "-sha256", "-r", stdin=host_side.openssl("x509", "-in", folder / "ca.pem", "-outform", "DER")
     )
     ca_label = f"CA {ca_digest[:8].decode()}"  # the delivery has added it, if the token has room for it
     assert listed.count(ca_label) <= 1
@@ -177,7 +177,7 @@ def check_uses(token: TokenHost, folder: Path) -> None:
 
     text, sealed, opened = station / "text", station / "sealed", station / "opened"
     text.write_bytes(b"for Dora alone")
-    story.openssl("pkeyutl", "-encrypt", "-certin", "-inkey", station / "mail.pem", "-in", text, "-out", sealed)
+    host_side.openssl("pkeyutl", "-encrypt", "-certin", "-inkey", station / "mail.pem", "-in", text, "-out", sealed)
     files = ["--input-file", str(sealed), "--output-file", str(opened)]
     token.tool("--decrypt", "-m", "RSA-PKCS", "--id", keys["mail"]["Private"], *files)
     assert opened.read_bytes() == text.read_bytes()
@@ -186,5 +186,5 @@ def check_uses(token: TokenHost, folder: Path) -> None:
     digest.write_bytes(hashlib.sha256(text.read_bytes()).digest())
     files = ["--input-file", str(digest), "--output-file", str(signature)]
     token.tool("--sign", "-m", "ECDSA", "--signature-format", "openssl", "--id", keys["sign"]["Private"], *files)
-    public_key.write_bytes(story.openssl("x509", "-in", station / "sign.pem", "-noout", "-pubkey"))
-    story.openssl("dgst", "-sha256", "-verify", public_key, "-signature", signature, text)
+    public_key.write_bytes(host_side.openssl("x509", "-in", station / "sign.pem", "-noout", "-pubkey"))
+    host_side.openssl("dgst", "-sha256", "-verify", public_key, "-signature", signature, text)

@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.retention import share_statements
@@ -101,8 +101,8 @@ class Office:
 
 def read_agent_id(agent):
     """Return the key ID of a recovery agent's encryption key."""
-    public = story.openssl("x509", "-in", agent.folder / "encryption.pem", "-noout", "-pubkey")
-    return canonical.hash_bytes(story.openssl("pkey", "-pubin", "-outform", "DER", stdin=public))
+    public = host_side.openssl("x509", "-in", agent.folder / "encryption.pem", "-noout", "-pubkey")
+    return canonical.hash_bytes(host_side.openssl("pkey", "-pubin", "-outform", "DER", stdin=public))
 
 
 def list_states(result):

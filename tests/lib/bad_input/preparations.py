@@ -21,7 +21,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from harness import prerequisites
 from plays import story
-from plays.story import openssl
+from plays.host_side import openssl
 
 
 def make_material(folder: Path) -> None:

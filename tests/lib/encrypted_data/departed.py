@@ -12,7 +12,7 @@ import sqlite3
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from plays import story
+from plays import host_side, story
 
 GENERATIONS = {
     "old": ("key_transport", "rsa-2048"),
@@ -110,7 +110,7 @@ def create_case(folder: Path, agents: list[story.Agent]) -> Case:
         key_usage = "keyEncipherment" if usage == "key_transport" else "keyAgreement"
         _certify(key, certificate, key_usage, owner.folder)
         scene.archive(owner, key.name, key_owner="alice", item={"certificates": [str(certificate)]})
-        case.private[name] = story.openssl("pkey", "-in", key, "-outform", "DER")
+        case.private[name] = host_side.openssl("pkey", "-in", key, "-outform", "DER")
         key.unlink()
     return case
 
@@ -121,8 +121,8 @@ def _certify(key: Path, certificate: Path, usage: str, work_directory: Path) -> 
     if not ca.exists():
         ca.mkdir()
         story.create_key_and_certificate(ca / "ca.key", ca / "ca.pem", "CA", "EC:P-256", "keyCertSign")
-    story.openssl("pkey", "-in", key, "-pubout", "-out", ca / "key.pub")
+    host_side.openssl("pkey", "-in", key, "-pubout", "-out", ca / "key.pub")
     (ca / "extensions").write_text(f"keyUsage=critical,{usage}\n")
-    story.openssl("req", "-new", "-key", ca / "ca.key", "-subj", "/CN=alice", "-out", ca / "request")
+    host_side.openssl("req", "-new", "-key", ca / "ca.key", "-subj", "/CN=alice", "-out", ca / "request")
     signed = ["-in", ca / "request", "-CA", ca / "ca.pem", "-CAkey", ca / "ca.key", "-force_pubkey", ca / "key.pub"]
-    story.openssl("x509", "-req", *signed, "-extfile", ca / "extensions", "-out", certificate)
+    host_side.openssl("x509", "-req", *signed, "-extfile", ca / "extensions", "-out", certificate)

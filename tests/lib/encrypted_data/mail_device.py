@@ -11,12 +11,12 @@ import subprocess
 from pathlib import Path
 
 from cryptography import x509
-from plays import story
+from plays import host_side
 
 
 def open_page(page: Path, help_desk_key: Path) -> dict[str, str]:
     """Decrypt a page, and return its fields, such as ``ID``, ``File`` and ``Password``."""
-    text = story.openssl("cms", "-decrypt", "-binary", "-inform", "DER", "-in", page, "-inkey", help_desk_key)
+    text = host_side.openssl("cms", "-decrypt", "-binary", "-inform", "DER", "-in", page, "-inkey", help_desk_key)
     return dict(re.findall(r"(?m)^(\w+): +(.+)$", text.decode()))
 
 
@@ -44,7 +44,7 @@ class MailDevice:
             signed = self._run("cmsutil", "-S", "-N", nickname, "-H", "SHA256", stdin=b"Hello")
             if signed.returncode == 0:
                 options = ("-verify", "-binary", "-inform", "DER", "-CAfile", self._root, "-signer", signer)
-                assert story.openssl("cms", *options, stdin=signed.stdout) == b"Hello"
+                assert host_side.openssl("cms", *options, stdin=signed.stdout) == b"Hello"
                 signers.add(x509.load_pem_x509_certificate(signer.read_bytes()))
         return signers
 

@@ -20,7 +20,7 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from functools import partial
 
-from plays import story
+from plays import host_side, story
 from vaults.outside_server import OutsideServer
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyopsError
@@ -220,5 +220,7 @@ class Child:
 def _generate_keys(host: story.Machine) -> None:
     """Generate the host's P-256 keys with openssl."""
     for name in _KEY_FILE_NAMES:
-        story.openssl("genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", host.folder / name)
+        host_side.openssl(
+            "genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", host.folder / name
+        )
         (host.folder / name).chmod(0o600)

@@ -18,7 +18,7 @@ from agents import lost_quorum
 from hsm import token_scene, tokens
 from issuers import authorities
 from luks import luks_images
-from plays import story
+from plays import host_side, story
 from plays.problem_ends import CallVerdict
 from simulation.player import modules, runs
 from simulation.player.templating import Variables
@@ -148,7 +148,7 @@ class Bench:
         certificate = self.directory / "old.pem"
         story.create_key_and_certificate(key, certificate, "old", "EC:P-256", "keyAgreement")
         files = ("-inkey", key, "-in", certificate, "-out", source / "old.p12")
-        story.openssl("pkcs12", "-export", *files, "-passout", "stdin", stdin=PASSWORD.encode())
+        host_side.openssl("pkcs12", "-export", *files, "-passout", "stdin", stdin=PASSWORD.encode())
         (source / "list.csv").write_text(f"file,password,owner\nold.p12,{PASSWORD},owner\n")
         return {"path": str(source), "list": "list.csv", "recovery_groups": self.firm.groups()}
 

@@ -21,7 +21,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, padding, rsa
 from cryptography.hazmat.primitives.ciphers import algorithms
 from cryptography.hazmat.primitives.cmac import CMAC
 from cryptography.hazmat.primitives.keywrap import aes_key_wrap, aes_key_wrap_with_padding
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.model import KeyFacts
@@ -171,7 +171,7 @@ def encrypt_with_openssl(folder: Path, public_key: bytes, text: bytes) -> Path:
     key.write_bytes(public_key)
     options = ["-pkeyopt", "rsa_padding_mode:pkcs1"]
     path.write_bytes(
-        story.openssl("pkeyutl", "-encrypt", "-pubin", "-keyform", "DER", "-inkey", key, *options, stdin=text)
+        host_side.openssl("pkeyutl", "-encrypt", "-pubin", "-keyform", "DER", "-inkey", key, *options, stdin=text)
     )
     return path
 
@@ -190,9 +190,9 @@ def derives_same_secret(host: Host, folder: Path, public_key: bytes, token: str,
     own = folder / "own.der"
     peer = folder / "peer.der"
     own.write_bytes(public_key)
-    story.openssl("genpkey", "-algorithm", "EC", "-pkeyopt", f"ec_paramgen_curve:{curve}", "-out", other)
-    secret = story.openssl("pkeyutl", "-derive", "-inkey", other, "-peerkey", own, "-peerform", "DER")
-    point = serialization.load_der_public_key(story.openssl("pkey", "-in", other, "-pubout", "-outform", "DER"))
+    host_side.openssl("genpkey", "-algorithm", "EC", "-pkeyopt", f"ec_paramgen_curve:{curve}", "-out", other)
+    secret = host_side.openssl("pkeyutl", "-derive", "-inkey", other, "-peerkey", own, "-peerform", "DER")
+    point = serialization.load_der_public_key(host_side.openssl("pkey", "-in", other, "-pubout", "-outform", "DER"))
     peer.write_bytes(point.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo))
     result = folder / "agreed"
     arguments = ["--derive", "--mechanism", "ECDH1-DERIVE", "--id", canonical.hash_bytes(public_key)[:40]]

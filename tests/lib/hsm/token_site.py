@@ -11,7 +11,7 @@ import re
 from pathlib import Path
 
 from guarded.bench import Bench
-from plays import story
+from plays import host_side, story
 from plays.problem_ends import CallVerdict
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
@@ -88,7 +88,7 @@ class TokenSite(Bench):
         """Return whether the certificate with this label on the token is the one in the item's file."""
         copy = self.directory / "from-token.der"
         self.token.tool("--read-object", "--type", "cert", "--label", label, "--output-file", str(copy))
-        return copy.read_bytes() == story.openssl("x509", "-in", self.item["certificate"], "-outform", "DER")
+        return copy.read_bytes() == host_side.openssl("x509", "-in", self.item["certificate"], "-outform", "DER")
 
 
 def get_key_id(provisioned: dict) -> str:

@@ -10,7 +10,7 @@ import json
 import re
 from pathlib import Path
 
-from plays.story import openssl
+from plays.host_side import openssl
 
 from issuers.authorities import authority, verify_with_openssl
 

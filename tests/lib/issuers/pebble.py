@@ -20,7 +20,7 @@ from pathlib import Path
 import requests
 from cryptography import x509
 from harness import prerequisites
-from plays import story
+from plays import host_side, story
 from vaults.openbao_cluster import free_ports, wait
 
 EC_KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes")
@@ -113,7 +113,7 @@ def _is_listening(port: int) -> bool:
 def generate_tls(folder: Path) -> ssl.SSLContext:
     """Write ``tls.key`` and a self-signed ``tls.pem`` for 127.0.0.1, and return a server context that uses them."""
     files = ("-keyout", folder / "tls.key", "-out", folder / "tls.pem")
-    story.openssl("req", "-x509", *EC_KEY, *files, "-subj", "/CN=ACME", "-addext", "subjectAltName=IP:127.0.0.1")
+    host_side.openssl("req", "-x509", *EC_KEY, *files, "-subj", "/CN=ACME", "-addext", "subjectAltName=IP:127.0.0.1")
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(folder / "tls.pem", folder / "tls.key")
     return context

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from cryptography import x509
-from plays import story
+from plays import host_side
 from vaults.openbao_cluster import Cluster
 
 from issuers.authorities import EC
@@ -51,7 +51,7 @@ class PkiServer:
 def is_listed(certificate: str, crl: bytes) -> bool:
     """Return whether openssl finds the serial number of a PEM certificate in a PEM CRL."""
     serial = x509.load_pem_x509_certificate(certificate.encode()).serial_number
-    return f"{serial:X}\n".encode() in story.openssl("crl", "-noout", "-text", stdin=crl)
+    return f"{serial:X}\n".encode() in host_side.openssl("crl", "-noout", "-text", stdin=crl)
 
 
 @contextlib.contextmanager
@@ -79,7 +79,7 @@ def enable_acme(server: PkiServer) -> Iterator[tuple[dict, DnsServer]]:
         server.write("pki/config/cluster", path=url)
         server.write("pki/config/acme", enabled=True, dns_resolver=dns.address, eab_policy="always-required")
         binding = server.write("pki/roles/web/acme/new-eab")
-        story.openssl("genpkey", *EC, "-out", server.folder / "account.key")
+        host_side.openssl("genpkey", *EC, "-out", server.folder / "account.key")
         settings = {
             "directory": f"{url}/roles/web/acme/directory",
             "ca_cert": str(server.cluster.ca_cert),

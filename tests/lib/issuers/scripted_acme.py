@@ -18,7 +18,7 @@ from pathlib import Path
 
 import josepy
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
-from plays import story
+from plays import host_side
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from issuers.pebble import generate_tls
@@ -34,7 +34,7 @@ def run_module(name: str, check_mode: bool = False, **options: object) -> dict:
 
 def identify_for_renewal(path: Path) -> str:
     """Return a certificate's ID for renewal information (RFC 9773 section 4.1), from what OpenSSL prints."""
-    printed = story.openssl("x509", "-in", path, "-noout", "-ext", "authorityKeyIdentifier", "-serial").decode()
+    printed = host_side.openssl("x509", "-in", path, "-noout", "-ext", "authorityKeyIdentifier", "-serial").decode()
     key, serial = bytes.fromhex(printed.split()[-2].replace(":", "")), bytes.fromhex(printed.rpartition("=")[2])
     parts = (key, serial if serial[0] < 0x80 else b"\0" + serial)
     return ".".join(base64.urlsafe_b64encode(part).decode().rstrip("=") for part in parts)

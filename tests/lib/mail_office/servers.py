@@ -20,7 +20,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from plays import story
+from plays import host_side
 from vaults.openbao_cluster import wait
 
 LDAP_URL = "ldap://127.0.0.1"
@@ -133,7 +133,7 @@ class MailSink(socketserver.ThreadingTCPServer):
         self.certificate = home / "tls.pem"
         names = ("-subj", "/CN=relay", "-addext", "subjectAltName=IP:127.0.0.1")
         files = ("-keyout", home / "tls.key", "-out", self.certificate)
-        story.openssl("req", "-x509", "-newkey", "rsa:2048", "-noenc", *names, *files)
+        host_side.openssl("req", "-x509", "-newkey", "rsa:2048", "-noenc", *names, *files)
         self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         self.tls.load_cert_chain(self.certificate, home / "tls.key")
         threading.Thread(target=self.serve_forever, daemon=True).start()

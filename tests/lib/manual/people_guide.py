@@ -12,7 +12,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from encrypted_data.mail_device import MailDevice
-from plays import story
+from plays import host_side
 
 from manual.page_shell import Shell
 from manual.tutorial import read_blocks, read_sections
@@ -68,7 +68,7 @@ def follow(shell: Shell, root: Path, ca_file: Path, approve: Callable[[str], Non
 
     assert "in place of one that never arrived (1): 1002" in shell.run(resend)
     (certificate,) = root.glob("srv/people/certificates/1001_*encryption*.pem")
-    story.openssl("cms", "-encrypt", "-aes256", "-outform", "DER", "-out", mail, certificate, stdin=b"Hello")
+    host_side.openssl("cms", "-encrypt", "-aes256", "-outform", "DER", "-out", mail, certificate, stdin=b"Hello")
     assert laptop.decrypt(mail) == "Hello"
 
     assert "tell the agents the key owner 1002" in shell.run(new_device)

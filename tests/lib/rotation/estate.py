@@ -14,7 +14,7 @@ from agents import first_proofs
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from issuers.authorities import CaFiles, create_csr, signed_by_openssl
 from plays import story
-from plays.story import openssl
+from plays.host_side import openssl
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.filter.retired_keys import retired_keys

@@ -24,7 +24,7 @@ from faults import outside
 from harness.ordinary_user import drop_unreadable_ssh_files
 from hsm import token_scene
 from issuers import authorities
-from plays import local_play, story
+from plays import host_side, local_play, story
 
 from ansible_collections.keyops.lifecycle.plugins.filter.delivered_keys import delivered_keys
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
@@ -115,7 +115,7 @@ class Site:
         arguments = ["req", "-x509", "-key", key, "-CA", self.ca.certificate, "-CAkey", self.ca.key, "-days", 20]
         for extension in extensions:
             arguments += ["-addext", extension]
-        story.openssl(*arguments, "-subj", f"/CN={path.stem}", "-out", path)
+        host_side.openssl(*arguments, "-subj", f"/CN={path.stem}", "-out", path)
         return x509.load_pem_x509_certificate(path.read_bytes()).serial_number
 
     def certify_public_key(self, public_key: str) -> Path:
@@ -124,7 +124,7 @@ class Site:
         public.write_text(public_key)
         path = self.directory / "certificate.pem"
         issuer = ("-CA", self.ca.certificate, "-CAkey", self.ca.key)
-        story.openssl("x509", "-new", "-force_pubkey", public, "-subj", "/CN=token", *issuer, "-out", path)
+        host_side.openssl("x509", "-new", "-force_pubkey", public, "-subj", "/CN=token", *issuer, "-out", path)
         return path
 
     def lose_quorum(self) -> None:
@@ -335,5 +335,5 @@ class Site:
         serial = x509.load_pem_x509_certificate(text.encode()).serial_number
         if serial not in self.revoked:
             self.revoked.append(serial)
-        der = story.openssl("x509", "-outform", "DER", stdin=text.encode())
+        der = host_side.openssl("x509", "-outform", "DER", stdin=text.encode())
         return {"digest": canonical.hash_bytes(der), "state": "revoked"}

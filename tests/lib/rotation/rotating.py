@@ -13,7 +13,7 @@ from functools import cache
 from pathlib import Path
 
 from faults.outside import digest, inspect_vault, key_id
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs.draft_files import Draft
@@ -44,8 +44,8 @@ KEYS = {
 @cache  # tests of kills read the same certificates many times
 def _read_certified_key_id(certificate: bytes) -> str:
     """Return the ID of the public key that openssl finds in a PEM certificate."""
-    pem = story.openssl("x509", "-noout", "-pubkey", stdin=certificate)
-    return digest(story.openssl("pkey", "-pubin", "-outform", "DER", stdin=pem))
+    pem = host_side.openssl("x509", "-noout", "-pubkey", stdin=certificate)
+    return digest(host_side.openssl("pkey", "-pubin", "-outform", "DER", stdin=pem))
 
 
 @dataclass
@@ -95,7 +95,7 @@ class RotationHost:
     def certify(self, request: str, certificate: str) -> None:
         """Have the CA issue a certificate for the CSR in the file ``request``."""
         signer = ("-CA", self.authority, "-CAkey", self.authority)
-        story.openssl(
+        host_side.openssl(
             "x509", "-req", "-in", request, *signer, "-copy_extensions", "copy", "-days", 300, "-out", certificate
         )
 

@@ -21,7 +21,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from harness import prerequisites
-from plays import story
+from plays import host_side, story
 from prometheus_client.parser import text_string_to_metric_families
 
 CHECKOUT = Path(__file__).resolve().parents[3]
@@ -69,7 +69,9 @@ class ScheduleController:
         self.log_key = self.folder / "log.key"
         story.create_key_and_certificate(plain, self.folder / "log.pem", "log", "EC:P-256", "digitalSignature")
         passphrase_line = self.passphrase.encode() + b"\n"
-        story.openssl("pkey", "-in", plain, "-aes256", "-passout", "stdin", "-out", self.log_key, stdin=passphrase_line)
+        host_side.openssl(
+            "pkey", "-in", plain, "-aes256", "-passout", "stdin", "-out", self.log_key, stdin=passphrase_line
+        )
         plain.unlink()
         self.log_key.chmod(0o600)
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.retention import share_statements
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.audit import vault_facts
@@ -68,8 +68,8 @@ class Server:
 
 def _read_agent_id(agent: story.Agent) -> str:
     """Return a recovery agent's ID: the SHA-256 digest of the public key in their encryption certificate."""
-    public = story.openssl("x509", "-in", agent.folder / "encryption.pem", "-noout", "-pubkey")
-    return story.canonical.hash_bytes(story.openssl("pkey", "-pubin", "-outform", "DER", stdin=public))
+    public = host_side.openssl("x509", "-in", agent.folder / "encryption.pem", "-noout", "-pubkey")
+    return story.canonical.hash_bytes(host_side.openssl("pkey", "-pubin", "-outform", "DER", stdin=public))
 
 
 def log_in(cluster: Cluster, approle: str) -> str:

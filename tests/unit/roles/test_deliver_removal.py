@@ -9,7 +9,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.filter.delivered_keys import delivered_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import NotArchivedRefused
@@ -40,7 +40,7 @@ def test_a_key_that_carries_no_usage_goes_by_what_it_was_judged(
 ) -> None:
     host = scene.machine(f"{kind}-{usage}")
     path = host.folder / "login.key"
-    story.openssl("genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", path)
+    host_side.openssl("genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", path)
     path.chmod(0o600)
     keys = delivered(path, kind, usage)
     if not goes:

@@ -10,8 +10,8 @@ import pytest
 from issuers.new_fleet import build_issuer
 from issuers.root_fleet import RootFleet
 from plays import problem_ends
-from plays.host_side import run_flow
-from plays.story import Machine, openssl
+from plays.host_side import openssl, run_flow
+from plays.story import Machine
 
 
 @pytest.fixture(name="fleet")

@@ -11,7 +11,7 @@ import pytest
 from faults.outside import key_id
 from issuers.new_fleet import NewFleet, build_issuer, verifies
 from plays import problem_ends
-from plays.story import openssl
+from plays.host_side import openssl
 from simulation.player.runs import Run
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times

@@ -15,7 +15,7 @@ import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ed25519, rsa
 from faults.outside import key_id
-from plays import problem_ends, story
+from plays import host_side, problem_ends, story
 from simulation.applications import HOST, Application
 from simulation.player.runs import Run
 from simulation.services import PASSPHRASE
@@ -174,7 +174,7 @@ def test_an_overwritten_match_is_named_with_its_id(app):
 
 
 def test_a_public_key_that_matches_is_only_a_warning(app):
-    public_key = story.openssl("pkey", "-pubout", "-in", app.write("enc-01.pem"))
+    public_key = host_side.openssl("pkey", "-pubout", "-in", app.write("enc-01.pem"))
     (app.directory / "enc-01.pub.pem").write_bytes(public_key)
     assert "enc-01.pub.pem" in app.run("archive").screen
     assert app.list_archived() == ["enc-01.pem"]

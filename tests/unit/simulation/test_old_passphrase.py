@@ -7,7 +7,7 @@
 from pathlib import Path
 
 import pytest
-from plays import problem_ends, story
+from plays import host_side, problem_ends
 from simulation.checks.passphrases import has_passphrase
 from simulation.player import playbooks
 from simulation.player.runs import Run
@@ -143,7 +143,7 @@ def test_an_old_key_that_neither_passphrase_opens_stops_no_change(simulation, ho
     item = host.items["www"]
     old_file = Path(f"{item['key']}.{'0' * 16}")
     old_file.touch(0o600)
-    old_file.write_bytes(story.openssl("genpkey", "-algorithm", "ed25519", "-aes256", "-pass", "pass:a third one"))
+    old_file.write_bytes(host_side.openssl("genpkey", "-algorithm", "ed25519", "-aes256", "-pass", "pass:a third one"))
     request_change(item)
 
     outcome = play_unchecked(simulation, "apply")

@@ -20,7 +20,7 @@ from unittest import mock
 import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
-from plays import story
+from plays import host_side
 from simulation import pki, token_reader
 from simulation.player import playbooks
 from simulation.player.runs import Run
@@ -74,7 +74,7 @@ class HostWithKey:
         if kind == "ca_by_certificate":
             extension = ("-addext", "keyUsage=keyCertSign")
             files = ("-key", self.item["key"], "-out", self.host.keys_dir / "root.pem")
-            story.openssl("req", "-x509", "-subj", "/CN=Root", *extension, *files)
+            host_side.openssl("req", "-x509", "-subj", "/CN=Root", *extension, *files)
         if "issuer" in kind:
             authority = {"host": self.host.name, "key": self.item["key"], "certificate": "/srv/ca/root.pem"}
             self.world.add_host().variables["keyops_issuer"] = {"authority": authority}
@@ -314,7 +314,7 @@ def test_key_that_only_has_the_name_of_a_successor_is_not_discarded(simulation, 
     site = HostWithKey(simulation, "signing")
     successor = Path(f"{site.item['key']}.next")
     if origin == "another program":
-        story.openssl("genpkey", "-algorithm", "ed25519", "-out", successor)
+        host_side.openssl("genpkey", "-algorithm", "ed25519", "-out", successor)
     else:
         other = {"key": f"{site.host.keys_dir}/other.key", "usage": "signature", "algorithm": "ec-p384"}
         site.host.declare("other", other)

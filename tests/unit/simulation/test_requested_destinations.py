@@ -9,7 +9,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from plays import story
+from plays import host_side
 from simulation.player import playbooks
 from simulation.player.runs import Run
 from simulation.remedies.playbooks import read_variables
@@ -29,7 +29,7 @@ def play(simulation, playbook, variables, keys):
 def create_certified_key(directory, name):
     """Create a key and its certificate with openssl, and return their paths."""
     key, certificate = directory / f"{name}.key", directory / f"{name}.crt"
-    story.openssl(
+    host_side.openssl(
         *("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", key, "-out", certificate, "-subj", f"/CN={name}"),
         *("-addext", "keyUsage=keyEncipherment", "-addext", "basicConstraints=CA:FALSE", "-days", "3650"),
     )
@@ -112,7 +112,7 @@ def test_an_overwritten_key_returns_with_its_certificate_and_without_warnings(si
     item = {"key": str(key), "certificate": str(certificate), "usage": "key_transport"}
     assert play(simulation, "archive", {}, [item]).succeeded
     former_certificate = certificate.read_bytes()
-    public_key = story.openssl("pkey", "-in", key, "-pubout", "-outform", "DER")
+    public_key = host_side.openssl("pkey", "-in", key, "-pubout", "-outform", "DER")
     former_id = hashlib.sha256(public_key).hexdigest()
     create_certified_key(directory, "invoices")
     new_certificate = certificate.read_bytes()
@@ -141,7 +141,7 @@ def test_an_overwritten_key_returns_with_its_certificate_and_without_warnings(si
 def request_overwritten_key(simulation, key, item):
     """Archive a key, overwrite it, and let the agents approve its return. Return its destination."""
     assert play(simulation, "archive", {}, [item]).succeeded
-    former_id = hashlib.sha256(story.openssl("pkey", "-in", key, "-pubout", "-outform", "DER")).hexdigest()
+    former_id = hashlib.sha256(host_side.openssl("pkey", "-in", key, "-pubout", "-outform", "DER")).hexdigest()
     _key, certificate = create_certified_key(key.parent, key.stem)
     certificate.replace(item["certificate"])
     assert "archived-key-overwritten" in play(simulation, "archive", {}, [item]).message
@@ -176,7 +176,7 @@ def test_the_new_key_is_still_expected_after_the_overwritten_one_has_returned(si
     item = {"key": str(key), "certificate": str(certificate), "usage": "key_transport"}
     request_overwritten_key(simulation, key, item)
     assert play(simulation, "recover", HOST, [item]).succeeded
-    new_id = hashlib.sha256(story.openssl("pkey", "-in", key, "-pubout", "-outform", "DER")).hexdigest()
+    new_id = hashlib.sha256(host_side.openssl("pkey", "-in", key, "-pubout", "-outform", "DER")).hexdigest()
     key.unlink()
 
     archived = play(simulation, "archive", {}, [item])
@@ -201,7 +201,9 @@ def test_request_accepts_the_missing_directories_of_a_pattern(simulation, direct
 def test_a_keystore_is_requested_only_with_a_format(simulation, directory):
     key, certificate = create_certified_key(directory, "invoices")
     keystore = directory / "enc-1.p12"
-    story.openssl("pkcs12", "-export", "-inkey", key, "-in", certificate, "-passout", "pass:changeit", "-out", keystore)
+    host_side.openssl(
+        "pkcs12", "-export", "-inkey", key, "-in", certificate, "-passout", "pass:changeit", "-out", keystore
+    )
     key.unlink()
     item = {"key": str(directory), "match": "enc-*.p12", "usage": "key_transport", "passphrase": "changeit"}
     assert "recovery-changes-format" in play(simulation, "archive", {}, [item]).output

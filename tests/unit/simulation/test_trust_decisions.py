@@ -13,8 +13,7 @@ from faults.outside import key_id
 from issuers.mutual_tls_fleet import MutualTlsFleet
 from issuers.new_fleet import build_issuer
 from plays import problem_ends
-from plays.host_side import run_flow
-from plays.story import openssl
+from plays.host_side import openssl, run_flow
 from simulation.player.runs import Run
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times

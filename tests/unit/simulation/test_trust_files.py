@@ -15,8 +15,7 @@ from cryptography import x509
 from issuers.mutual_tls_fleet import MutualTlsFleet
 from issuers.new_fleet import NewFleet, build_issuer
 from plays import problem_ends
-from plays.host_side import run_flow
-from plays.story import openssl
+from plays.host_side import openssl, run_flow
 from simulation import pki, services
 from simulation.player import real_ansible
 from simulation.player.runs import Run, Site

@@ -15,7 +15,8 @@ import pytest
 from issuers.new_fleet import build_issuer
 from plays import problem_ends
 from plays.counted_fleet import CountedFleet
-from plays.story import create_scene, openssl
+from plays.host_side import openssl
+from plays.story import create_scene
 from simulation.clock import Clock
 from simulation.player.runs import Outcome, Run
 

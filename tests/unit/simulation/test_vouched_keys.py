@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_pem_private_key
 from key_files.silent_certificates import issue_silent
-from plays import story
+from plays import host_side
 from simulation.applications import Application
 from simulation.steps import agents
 
@@ -72,7 +72,7 @@ def write_certificate(app, *extensions):
     """Write a second certificate for the application's key, which its item does not name."""
     options = [argument for extension in extensions for argument in ("-addext", extension)]
     files = ("-key", app.item["key"], "-out", app.directory / "other.crt")
-    story.openssl("req", "-x509", *files, "-subj", "/CN=other", "-addext", "basicConstraints=CA:FALSE", *options)
+    host_side.openssl("req", "-x509", *files, "-subj", "/CN=other", "-addext", "basicConstraints=CA:FALSE", *options)
 
 
 def test_provision_archives_a_key_whose_certificate_confirms_its_usage(app):

@@ -15,7 +15,7 @@ from faults import durable_steps
 from hsm import tokens
 from hsm.token_site import TokenSite, get_key_id
 from pkcs11.exceptions import DeviceMemory
-from plays import problem_ends, story
+from plays import host_side, problem_ends, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import new_objects
@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens impor
 
 def store_by_hand(site: TokenSite, key_id: str, label: str) -> None:
     der = site.directory / "by-hand.der"
-    der.write_bytes(story.openssl("x509", "-in", site.certificate, "-outform", "DER"))
+    der.write_bytes(host_side.openssl("x509", "-in", site.certificate, "-outform", "DER"))
     site.token.tool("--write-object", str(der), "--type", "cert", "--id", key_id[:40], "--label", label)
 
 

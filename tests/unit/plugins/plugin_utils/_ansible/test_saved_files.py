@@ -14,7 +14,7 @@ from types import ModuleType
 import pytest
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from key_files.saved_text import FORMS
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.decryption.cms import messages
@@ -43,13 +43,15 @@ def made(tmp_path_factory: pytest.TempPathFactory) -> Path:
         key, certificate = folder / f"{name}.key", folder / f"{name}.pem"
         story.create_key_and_certificate(key, certificate, name, "EC:P-256", usage, days=99)
         extension = ("-addext", f"keyUsage=critical,{usage}")
-        story.openssl("req", "-new", "-key", key, "-subj", f"/CN={name}", *extension, "-out", folder / f"{name}.csr")
+        host_side.openssl(
+            "req", "-new", "-key", key, "-subj", f"/CN={name}", *extension, "-out", folder / f"{name}.csr"
+        )
     authority = ("-subj", "/CN=authority", "-days", "9", "-addext", "keyUsage=critical,keyCertSign")
-    story.openssl(
+    host_side.openssl(
         "req", "-x509", "-new", "-key", folder / "authority.key", *authority, "-out", folder / "authority.pem"
     )
     message = ("cms", "-encrypt", "-binary", "-aes256", "-outform", "PEM", folder / "mail.pem")
-    (folder / "mail.p7m").write_bytes(story.openssl(*message, stdin=b"Hello"))
+    (folder / "mail.p7m").write_bytes(host_side.openssl(*message, stdin=b"Hello"))
     return folder
 
 
@@ -60,7 +62,7 @@ class Office:
         self.scene, self.save = scene, save
         self.host = scene.machine("office")
         self.key_id = story.canonical.hash_bytes(
-            story.openssl("pkey", "-in", made / "mail.key", "-pubout", "-outform", "DER")
+            host_side.openssl("pkey", "-in", made / "mail.key", "-pubout", "-outform", "DER")
         )
         for path in made.iterdir():
             saved = Path(self.path(path.name))

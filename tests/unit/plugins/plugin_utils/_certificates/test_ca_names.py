@@ -14,7 +14,7 @@ from guarded.bench import Bench
 from hsm.token_site import TokenSite
 from issuers.authorities import authority, create_csr, verify_with_openssl
 from issuers.new_fleet import build_issuer
-from plays import story
+from plays import host_side
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.rotation import recorded_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
@@ -47,13 +47,13 @@ def provision(bench, item):
 
 
 def read_subject(item):
-    text = story.openssl("x509", "-noout", "-subject", "-nameopt", "RFC2253", "-in", item["certificate"])
+    text = host_side.openssl("x509", "-noout", "-subject", "-nameopt", "RFC2253", "-in", item["certificate"])
     return text.decode().strip().removeprefix("subject=")
 
 
 def read_short_id(item):
-    public_key = story.openssl("x509", "-noout", "-pubkey", "-in", item["certificate"])
-    return hashlib.sha256(story.openssl("pkey", "-pubin", "-outform", "DER", stdin=public_key)).hexdigest()[:16]
+    public_key = host_side.openssl("x509", "-noout", "-pubkey", "-in", item["certificate"])
+    return hashlib.sha256(host_side.openssl("pkey", "-pubin", "-outform", "DER", stdin=public_key)).hexdigest()[:16]
 
 
 @pytest.mark.parametrize(
@@ -127,7 +127,7 @@ def test_a_permitted_address_is_not_mistaken_for_a_host_name(bench, limited, opt
     assert read_subject(item) == subject
     chain = Path(item["certificate"]).read_text()
     assert "OK" in verify_with_openssl(limited["root"], chain, "-purpose", "sslserver", "-verify_ip", "10.0.0.7")
-    names = story.openssl("x509", "-noout", "-ext", "subjectAltName", "-in", item["certificate"])
+    names = host_side.openssl("x509", "-noout", "-ext", "subjectAltName", "-in", item["certificate"])
     assert (b"critical" in names) == (subject == "")
     assert not provision(bench, item)["changed"]
 

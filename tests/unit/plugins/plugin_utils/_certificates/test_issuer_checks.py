@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from issuers import authorities
 from issuers.authorities import CaFiles, authority, verify_with_openssl
-from plays import story
+from plays import host_side
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
@@ -83,11 +83,11 @@ def shift_clock(monkeypatch: pytest.MonkeyPatch, days: float) -> None:
 
 
 def encrypt_key(ca: CaFiles) -> None:
-    ca.key.write_bytes(story.openssl("pkey", "-in", ca.key, "-aes256", "-passout", "pass:correct horse"))
+    ca.key.write_bytes(host_side.openssl("pkey", "-in", ca.key, "-aes256", "-passout", "pass:correct horse"))
 
 
 def replace_key(ca: CaFiles) -> None:
-    story.openssl("genpkey", *authorities.EC, "-out", ca.key)
+    host_side.openssl("genpkey", *authorities.EC, "-out", ca.key)
 
 
 def replace_by_leaf(ca: CaFiles) -> None:
@@ -202,10 +202,10 @@ def test_the_acme_account_key_must_be_usable(tmp_path: Path) -> None:
     acme = {"directory": "https://acme.example.com/", "account_key": str(key), "webroot": "/var/www"}
     with pytest.raises(KeyNotFound, match="account_key"):
         check({"acme": acme})
-    story.openssl("genpkey", "-algorithm", "ed25519", "-out", key)
+    host_side.openssl("genpkey", "-algorithm", "ed25519", "-out", key)
     with pytest.raises(OptionError, match="unsupported"):
         check({"acme": acme})
-    story.openssl("genpkey", *authorities.EC, "-out", key)
+    host_side.openssl("genpkey", *authorities.EC, "-out", key)
     check({"acme": acme})
     with pytest.raises(OptionError, match="both or neither"):
         check({"acme": {**acme, "eab_key_id": "id"}})

@@ -313,7 +313,7 @@ def test_who_asks_for_other_names_gets_another_certificate(case: Certified) -> N
     os.utime(case.host.folder / "tls.csr", (2e9, 2e9))
     assert case.run(case.item("tls", **wanted), check_mode=True)["changed"]
     assert case.run(case.item("tls", issued=case.issue("tls"), **wanted))["changed"]
-    assert "new.example.com" in story.openssl("x509", "-text", "-in", case.host.folder / "tls.pem").decode()
+    assert "new.example.com" in host_side.openssl("x509", "-text", "-in", case.host.folder / "tls.pem").decode()
 
 
 def test_a_certificate_that_ends_soon_is_renewed_where_that_is_asked_for(
@@ -385,7 +385,7 @@ def test_a_certificate_that_has_ended_or_is_cut_off_is_replaced(case: Certified,
 def test_a_refused_certificate_is_kept_and_not_ordered_again(case: Certified) -> None:
     """It is for clients, and the CSR for a server."""
     refused = case.issue("tls", GOOD["tls"][0], "extendedKeyUsage=clientAuth")
-    printed = story.openssl("x509", "-noout", "-serial", stdin=refused.encode()).decode()
+    printed = host_side.openssl("x509", "-noout", "-serial", stdin=refused.encode()).decode()
     serial = f"{int(printed[7:], 16):x}"
     with pytest.raises(CertificateRefused):
         case.run(case.item("tls", issued=refused, issuer_id="one"))
@@ -414,7 +414,7 @@ def test_a_shortened_lifetime_is_a_warning_but_no_bit_that_mail_does_not_need(ca
 def test_the_path_is_picked_from_a_reply_in_pkcs7(case: Certified, tmp_path: Path) -> None:
     leaf, by = case.issue("tls"), case.made.certificate.read_text()
     (tmp_path / "all").write_text(by + authority(tmp_path / "extra").certificate.read_text() + leaf)
-    reply = story.openssl("crl2pkcs7", "-nocrl", "-certfile", tmp_path / "all", "-outform", "DER")
+    reply = host_side.openssl("crl2pkcs7", "-nocrl", "-certfile", tmp_path / "all", "-outform", "DER")
     (case.host.folder / "tls.pem.issued").write_bytes(reply)
     (warning,) = case.run(case.item("tls", issued_by=by))["warnings"]
     assert case.read_pem("tls") == leaf + by and "CN=extra" in warning
@@ -606,12 +606,12 @@ def renew_in_place(case: Certified, layout: str = "pem") -> tuple[dict, Path]:
     key, passphrase = folder / "tls.key", None
     path = key if layout == "combined" else folder / f"tls.{layout}"
     if layout == "der":
-        path.write_bytes(story.openssl("x509", "-outform", "DER", stdin=case.issue("tls").encode()))
+        path.write_bytes(host_side.openssl("x509", "-outform", "DER", stdin=case.issue("tls").encode()))
     elif layout == "p12":
         passphrase = "a-password-of-the-keystore"
         (folder / "first.pem").write_text(case.issue("tls"))
         files = ("-inkey", key, "-in", folder / "first.pem", "-out", path)
-        story.openssl("pkcs12", "-export", *files, "-passout", f"pass:{passphrase}")
+        host_side.openssl("pkcs12", "-export", *files, "-passout", f"pass:{passphrase}")
         key = path
     item = case.item("tls", key=str(key), certificate=str(path), passphrase=passphrase, issuer_id="one", renew=True)
     for _generation in range(3):

@@ -6,7 +6,7 @@
 
 import pytest
 from issuers.authorities import authority, create_csr, signed_by_openssl
-from plays.story import openssl
+from plays.host_side import openssl
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats.serial_numbers import SerialNumber

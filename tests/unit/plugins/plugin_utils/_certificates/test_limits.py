@@ -11,7 +11,7 @@ import pytest
 from guarded.bench import Bench
 from issuers.authorities import authority, create_csr, verify_with_openssl
 from issuers.new_fleet import build_issuer, verifies
-from plays import story
+from plays import host_side
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import ca_limits
@@ -33,7 +33,7 @@ def provision(bench, item):
 
 
 def show(item):
-    return story.openssl("x509", "-noout", "-text", "-in", item["certificate"]).decode()
+    return host_side.openssl("x509", "-noout", "-text", "-in", item["certificate"]).decode()
 
 
 def test_only_a_first_certificate_needs_limits_for_each_type_of_name(bench):
@@ -91,7 +91,7 @@ def test_a_bare_csr_gets_purpose_and_names_within_the_limits(bench, tmp_path):
     for names, host in (([], "board.example.com"), (["ilo.example.com"], "ilo.example.com")):
         pem = bench.succeed("signed_certificates", **options, names=names)["results"][0]["issued"]
         assert "OK" in verify_with_openssl(ca.certificate, pem, "-purpose", "sslserver", "-verify_hostname", host)
-        assert f"DNS:{host}".encode() in story.openssl("x509", "-text", stdin=pem.encode())
+        assert f"DNS:{host}".encode() in host_side.openssl("x509", "-text", stdin=pem.encode())
 
     assert "name constraints" in bench.run("signed_certificates", {**options, "names": ["a.test"]})["msg"]
     options["requests"] = [create_csr(tmp_path, "mail.example.com", "keyUsage=keyAgreement")]

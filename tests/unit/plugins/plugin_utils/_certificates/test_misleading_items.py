@@ -9,7 +9,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from plays import story
+from plays import host_side, story
 
 
 @pytest.mark.parametrize(
@@ -22,7 +22,7 @@ from plays import story
     ],
 )
 def test_a_bare_host_name_is_reported_once(tmp_path: Path, reported: list, request_options: dict, count: int) -> None:
-    story.openssl(
+    host_side.openssl(
         *("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=CA"),
         *("-days", "900", "-addext", "keyUsage=critical,keyCertSign,cRLSign"),
         *("-addext", "basicConstraints=critical,CA:true", "-keyout", tmp_path / "ca.key", "-out", tmp_path / "ca.pem"),

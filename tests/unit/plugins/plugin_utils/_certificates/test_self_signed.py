@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from cryptography import x509
 from guarded.bench import Bench
-from plays import problem_ends, story
+from plays import host_side, problem_ends
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 
@@ -55,13 +55,13 @@ def count_days(certificate):
 
 
 def verify(item, root):
-    story.openssl("verify", "-x509_strict", "-check_ss_sig", "-CAfile", root["certificate"], item["certificate"])
+    host_side.openssl("verify", "-x509_strict", "-check_ss_sig", "-CAfile", root["certificate"], item["certificate"])
 
 
 def create_with_openssl(item, subject, *options):
     files = ("-keyout", item["key"], "-out", item["certificate"])
     new_key = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes")
-    story.openssl("req", "-x509", *new_key, *files, "-subj", subject, "-days", "365", *options)
+    host_side.openssl("req", "-x509", *new_key, *files, "-subj", subject, "-days", "365", *options)
     return read(item)
 
 

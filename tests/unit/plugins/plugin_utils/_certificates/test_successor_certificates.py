@@ -12,7 +12,7 @@ import textwrap
 from pathlib import Path
 
 import pytest
-from plays import story
+from plays import host_side, story
 from rotation import rotating
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
@@ -31,7 +31,7 @@ def host(scene: story.Scene) -> story.Machine:
 def issue(host: story.Machine, *options: object) -> Path:
     authority, path = rotating.create_ca(host.folder.parent), host.folder / "web.pem.next"
     request = ("-in", host.folder / "web.csr.next", "-copy_extensions", "copy")
-    story.openssl("x509", "-req", *request, "-CA", authority, "-CAkey", authority, "-out", path, *options)
+    host_side.openssl("x509", "-req", *request, "-CA", authority, "-CAkey", authority, "-out", path, *options)
     return path
 
 
@@ -45,7 +45,7 @@ def switch(host: story.Machine) -> dict:
 def test_a_server_loads_the_pair(host: story.Machine, form: str) -> None:
     path = issue(host)
     forms = {
-        "der": story.openssl("x509", "-in", path, "-outform", "DER"),
+        "der": host_side.openssl("x509", "-in", path, "-outform", "DER"),
         "utf-16": path.read_text().encode("utf-16"),
         "indented": textwrap.indent(path.read_text(), "  ").encode(),
     }
@@ -69,10 +69,10 @@ def test_an_unusable_certificate_leaves_the_old_key(host: story.Machine, extensi
 def test_the_path_is_picked_from_the_reply(host: story.Machine, form: str) -> None:
     path = issue(host)
     leaf = path.read_bytes()
-    root = story.openssl("x509", "-in", host.folder.parent / "authority.pem")
+    root = host_side.openssl("x509", "-in", host.folder.parent / "authority.pem")
     path.write_bytes(root + leaf)
     if form == "pkcs7":
-        path.write_bytes(story.openssl("crl2pkcs7", "-nocrl", "-certfile", path, "-outform", "DER"))
+        path.write_bytes(host_side.openssl("crl2pkcs7", "-nocrl", "-certfile", path, "-outform", "DER"))
     assert switch(host)["changed"] and (host.folder / "web.pem").read_bytes() == leaf + root
 
 

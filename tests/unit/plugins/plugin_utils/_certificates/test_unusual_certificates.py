@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, mldsa
 from issuers import authorities
 from issuers.authorities import CaFiles, authority, signed_by_openssl, verify_with_openssl
 from issuers.scripted_acme import run_module
-from plays import problem_ends, story
+from plays import host_side, problem_ends, story
 from rotation.renewing import Roles
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import IssuerRefused, KeyopsError
@@ -145,7 +145,7 @@ def test_the_remedy_for_a_missing_purpose_works(web: Web, rotates: bool, monkeyp
 
 def cross_sign(ca: CaFiles, by: CaFiles, days: int) -> str:
     extensions = ("-addext", "basicConstraints=critical,CA:TRUE", "-addext", "keyUsage=critical,keyCertSign,cRLSign")
-    csr = story.openssl("req", "-new", "-key", ca.key, "-subj", f"/CN={ca.folder.name}", *extensions)
+    csr = host_side.openssl("req", "-new", "-key", ca.key, "-subj", f"/CN={ca.folder.name}", *extensions)
     return signed_by_openssl(by, csr.decode(), "-days", str(days))
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 from issuers import authorities
-from plays import problem_ends, story
+from plays import host_side, problem_ends, story
 from rotation.estate import Estate
 from rotation.renewing import Roles
 
@@ -143,7 +143,7 @@ def test_a_rule_for_all_usages_refuses_only_a_first_certificate(site: Site, repo
 
 
 def test_compliant_ca_causes_no_warning(site: Site) -> None:
-    site.ca.key.write_bytes(story.openssl("pkey", "-in", site.ca.key, "-aes256", "-passout", "pass:correct horse"))
+    site.ca.key.write_bytes(host_side.openssl("pkey", "-in", site.ca.key, "-aes256", "-passout", "pass:correct horse"))
     site.issuer["authority"]["key_passphrase"] = "correct horse"
     rules = {"encrypted_file": "required", "algorithms": ["ec-p256"], "maximum_mode": "0600"}
     assert count_citations(site.provision({"usages": {"certificate_signing": rules}}), "(rule ") == 0
@@ -234,7 +234,7 @@ def test_batch_refuses_only_first_certificates(site: Site, reported: list) -> No
     result = site.sign([first, renewal], renewals=[renewal], on_refusal="skip")
     refused, signed = result["results"]
     assert refused["issued"] is None and RULE in refused["error"] and refused["issued_by"] == signed["issued_by"]
-    assert story.openssl("x509", "-noout", "-pubkey", stdin=signed["issued"].encode()) == story.openssl(
+    assert host_side.openssl("x509", "-noout", "-pubkey", stdin=signed["issued"].encode()) == host_side.openssl(
         "req", "-noout", "-pubkey", stdin=renewal.encode()
     )
     assert count_violations(reported) == 1 and site.count_issued() == 1

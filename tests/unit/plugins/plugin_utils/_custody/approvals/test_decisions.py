@@ -14,7 +14,7 @@ from dataclasses import replace
 from unittest import mock
 
 import pytest
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     DestroyedRefused,
@@ -396,7 +396,7 @@ def test_a_certificate_says_what_was_destroyed_and_where_copies_may_be(archive):
         archive.office.run("key_destruction", decision_id=decision_id, **options)
         envelope = (folder / "destroyed.json").read_bytes()
         envelopes.add(envelope)
-        certificate = story.openssl("x509", "-in", folder / "office.pem", "-outform", "DER")
+        certificate = host_side.openssl("x509", "-in", folder / "office.pem", "-outform", "DER")
         said = json.loads(public_keys.verify(envelope, Destruction.PAYLOAD_TYPE, certificate))
         assert sorted(key["key_id"] for key in said["keys"]) == sorted(archive.key_ids)
         assert [each["action"] for each in said["copies"]] == ["merge"] and said["reason"] == "a test"

@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     AgentUnknown,
@@ -247,7 +247,7 @@ def test_agents_of_another_group_and_of_a_forged_revision_lift_nothing_of_the_ge
 def test_a_copy_of_a_revision_with_other_signers_is_lifted_with_it_or_not_at_all(case: Case, tmp_path) -> None:
     """Else its forged signers would lift it, and the genuine agents' shares open it."""
     forger = story.make_agent(tmp_path / "forgers", "forger", "EC:P-256")
-    certificate = story.openssl("x509", "-in", forger.folder / "signing.pem", "-outform", "DER")
+    certificate = host_side.openssl("x509", "-in", forger.folder / "signing.pem", "-outform", "DER")
     group = case.record().groups[0]
     swapped = tuple(replace(agent, signing_certificate=certificate) for agent in group.agents[:1])
     case.add_revision(groups=(replace(group, threshold=1, agents=(*swapped, *group.agents[1:])),))

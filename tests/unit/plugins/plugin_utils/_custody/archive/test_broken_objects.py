@@ -19,7 +19,7 @@ from pathlib import Path
 import pytest
 from agents import first_proofs
 from faults import broken_objects
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyopsError, NotArchivedRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical, paths, record
@@ -85,7 +85,7 @@ def _make_keys(world: World) -> None:
     made = host.run("private_key", keys=keys)["results"]
     world.key_ids = {name: row["key_id"] for name, row in zip(usages, made)}
     for name in SIGNING:
-        (host.folder / name).write_bytes(story.openssl("pkey", "-in", host.folder / name))
+        (host.folder / name).write_bytes(host_side.openssl("pkey", "-in", host.folder / name))
     archive(world, ARCHIVED, "office")
 
 

@@ -11,7 +11,7 @@ from unittest import mock
 
 import pytest
 from key_files.mixed_halves import replace_private_numbers
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     KeyUnreadable,
@@ -110,7 +110,7 @@ def test_keys_on_brainpool_curves_come_back(scene: story.Scene, size: int) -> No
     for agent in scene.agents[:2]:
         agent.approve(scene.vault_path, request_id, "mail1")
     assert scene.recover(host, request_id, key_id)["changed"]
-    text = story.openssl("pkey", "-in", host.folder / "mail.key", "-noout", "-text").decode()
+    text = host_side.openssl("pkey", "-in", host.folder / "mail.key", "-noout", "-text").decode()
     assert f"brainpoolP{size}r1" in text
 
 
@@ -121,12 +121,12 @@ def test_events_are_signed_where_a_key_is_configured(scene: story.Scene) -> None
     host.log_signing_key = str(key)
     scene.generate(host)
     scene.archive(host)
-    der = story.openssl("x509", "-in", certificate, "-outform", "DER")
+    der = host_side.openssl("x509", "-in", certificate, "-outform", "DER")
     with open_vault({"path": str(scene.vault_path)}, True) as vault:
         report = event_log.verify(vault, (), [der])
         assert [bool(event.signed_by) for event in report.events] == [True, True]
         assert not report.problems
-        other = story.openssl("x509", "-in", scene.agents[0].folder / "signing.pem", "-outform", "DER")
+        other = host_side.openssl("x509", "-in", scene.agents[0].folder / "signing.pem", "-outform", "DER")
         assert {problem.kind for problem in event_log.verify(vault, (), [other]).problems} == {"signature"}
 
 
@@ -135,7 +135,9 @@ def test_a_certificate_that_turns_up_later_raises_an_alarm(scene: story.Scene) -
     scene.generate(host)
     scene.archive(host)
     options = ("-subj", "/CN=later", "-days", "9", "-addext", "keyUsage=critical,digitalSignature")
-    story.openssl("req", "-x509", "-new", "-key", host.folder / "mail.key", "-out", host.folder / "later.pem", *options)
+    host_side.openssl(
+        "req", "-x509", "-new", "-key", host.folder / "mail.key", "-out", host.folder / "later.pem", *options
+    )
     result = scene.archive(host)
     assert result["failed"]
     assert result["error_class"] == "SigningCertificateRefused"

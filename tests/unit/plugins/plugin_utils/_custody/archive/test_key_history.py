@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 import pytest
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     AgentUnknown,
@@ -37,7 +37,7 @@ def issue(key: Path, certificate: Path, begin: str) -> str:
     """A certificate that openssl makes for a key, valid from this day on; returns its SHA-256."""
     made = certificate.with_suffix(".request")
     subject = ("-key", key, "-subj", "/CN=alice", "-addext", "keyUsage=critical,keyAgreement")
-    story.openssl("req", "-new", *subject, "-out", made)
+    host_side.openssl("req", "-new", *subject, "-out", made)
     times = ("-startdate", f"{begin}000000Z", "-enddate", "20491231000000Z")
     folder = certificate.with_suffix(".ca")
     folder.mkdir()
@@ -47,13 +47,13 @@ def issue(key: Path, certificate: Path, begin: str) -> str:
         "policy=any\nunique_subject=no\ncopy_extensions=copy\n[any]\ncommonName=supplied\n"
     )
     arguments = ("-selfsign", "-keyfile", key, "-in", made, "-out", certificate, "-batch", "-notext")
-    story.openssl("ca", "-config", folder / "config", *arguments, *times)
+    host_side.openssl("ca", "-config", folder / "config", *arguments, *times)
     return fingerprint(certificate.read_bytes())
 
 
 def fingerprint(pem: bytes) -> str:
     """SHA-256 of a certificate, as openssl says."""
-    output = story.openssl("x509", "-noout", "-fingerprint", "-sha256", stdin=pem).decode()
+    output = host_side.openssl("x509", "-noout", "-fingerprint", "-sha256", stdin=pem).decode()
     return output.partition("=")[2].replace(":", "").strip().lower()
 
 
@@ -261,7 +261,7 @@ def forged_record(stolen: bytes, attacker: story.Machine, scene: story.Scene) ->
     with open_vault({"path": str(scene.vault_path)}, False) as vault:
         own = record.parse(vault.read([paths.record(key_id, 1)])[paths.record(key_id, 1)])
     other = scene.generate(attacker, "claimed.key")
-    public_key = story.openssl("pkey", "-in", attacker.folder / "claimed.key", "-pubout", "-outform", "DER")
+    public_key = host_side.openssl("pkey", "-in", attacker.folder / "claimed.key", "-pubout", "-outform", "DER")
     return other, record.dump(replace(own, key_id=other, public_key=public_key, key_owner=OWNER))
 
 

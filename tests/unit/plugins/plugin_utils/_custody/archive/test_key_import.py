@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from key_files import old_archive
 from key_files.old_archive import DUAL_USE, ENCRYPTS, SIGNS, certify, generate_key
 from key_files.silent_certificates import issue_silent
-from plays import problem_ends, story
+from plays import host_side, problem_ends, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors, messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.model import PrivateKey
@@ -239,8 +239,8 @@ def test_accepted_files_and_failed_keys_block_nothing_else(office: Office) -> No
     (directory / "notes.txt").write_text("of 2015")
     office.archive.rows += [[name, "anna", "secret"] for name in ("cut.pfx", "key.pem", "gone.pfx", "../old.csv")]
     office.add("other.pkcs12")
-    tiny = story.openssl("genrsa", "512")
-    tiny_key = old_archive.Key(tiny, story.openssl("pkey", "-pubout", "-outform", "DER", stdin=tiny))
+    tiny = host_side.openssl("genrsa", "512")
+    tiny_key = old_archive.Key(tiny, host_side.openssl("pkey", "-pubout", "-outform", "DER", stdin=tiny))
     office.archive.add("tiny.pfx", tiny_key, certify(tiny_key), owner="anna")
     agent = office.scene.agents[0].folder
     own = old_archive.Key((agent / "encryption.key").read_bytes(), b"")

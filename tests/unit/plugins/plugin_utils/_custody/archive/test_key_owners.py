@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 import pytest
-from plays import problem_ends, story
+from plays import host_side, problem_ends
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import ObjectNotFound, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths
@@ -44,7 +44,7 @@ def add_key(scene, station, name, address, **item):
     arguments = ["req", "-x509", "-key", station.folder / f"{name}.key", "-subj", f"/CN={name}", "-out", certificate]
     for extension in extensions:
         arguments += ["-addext", extension]
-    story.openssl(*arguments)
+    host_side.openssl(*arguments)
     scene.archive(station, f"{name}.key", item={"certificate": str(certificate), **item})
     return key_id
 

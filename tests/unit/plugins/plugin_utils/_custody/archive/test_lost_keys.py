@@ -12,7 +12,7 @@ from dataclasses import replace
 from unittest import mock
 
 import pytest
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import receipt_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
@@ -226,7 +226,7 @@ def test_what_lies_at_each_place(scene: story.Scene, host: story.Machine) -> Non
         scene.generate(host, name)
         scene.archive(host, name)
     lose(host, "lost.key", "other.key")
-    story.openssl(
+    host_side.openssl(
         "genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", host.folder / "other.key"
     )
     (host.folder / "damaged.key").write_text("-----BEGIN PRIVATE KEY-----\nnothing\n-----END PRIVATE KEY-----\n")

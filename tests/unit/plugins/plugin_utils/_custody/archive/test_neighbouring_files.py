@@ -9,7 +9,7 @@ import json
 from pathlib import Path
 
 import pytest
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_locations import key_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import certificate_reading
@@ -26,7 +26,7 @@ def host(scene: story.Scene) -> story.Machine:
 
 
 def certify_for_signing(key: Path) -> bytes:
-    return story.openssl("req", "-x509", "-key", key, "-subj", "/CN=tls", "-addext", "keyUsage=digitalSignature")
+    return host_side.openssl("req", "-x509", "-key", key, "-subj", "/CN=tls", "-addext", "keyUsage=digitalSignature")
 
 
 def write_keystore(scene: story.Scene, path: Path, more: bytes = b"") -> None:
@@ -35,7 +35,7 @@ def write_keystore(scene: story.Scene, path: Path, more: bytes = b"") -> None:
     certificates = scene.folder / "certificates.pem"
     certificates.write_bytes((directory / "signing.pem").read_bytes() + more)
     source = ("-inkey", directory / "signing.key", "-in", certificates)
-    story.openssl("pkcs12", "-export", *source, "-passout", f"pass:{PASSPHRASE}", "-out", path)
+    host_side.openssl("pkcs12", "-export", *source, "-passout", f"pass:{PASSPHRASE}", "-out", path)
 
 
 def archive(scene: story.Scene, host: story.Machine, *declared: dict) -> dict:
@@ -98,7 +98,7 @@ def test_the_name_of_an_old_certificate_hides_no_evidence(scene: story.Scene, fo
     key = host.folder / "mail.key"
     if form == "compressed":
         key = scene.folder / "compressed.key"
-        story.openssl("ec", "-in", host.folder / "mail.key", "-conv_form", "compressed", "-out", key)
+        host_side.openssl("ec", "-in", host.folder / "mail.key", "-conv_form", "compressed", "-out", key)
 
     unrelated = (scene.agents[0].folder / "signing.pem").read_bytes()
     (host.folder / f"mail.pem{OLD}").write_bytes(unrelated + certify_for_signing(key))

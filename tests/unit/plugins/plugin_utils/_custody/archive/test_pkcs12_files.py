@@ -12,7 +12,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     EvidenceNotReadable,
@@ -51,10 +51,10 @@ def pkcs12(
     """A PKCS#12 file with a new key, as openssl makes it; returns the key ID."""
     key, certificate = path.parent / "new.key", path.parent / "new.pem"
     story.create_key_and_certificate(key, certificate, path.stem, kind, usage)
-    key_id = story.canonical.hash_bytes(story.openssl("pkey", "-in", key, "-pubout", "-outform", "DER"))
+    key_id = story.canonical.hash_bytes(host_side.openssl("pkey", "-in", key, "-pubout", "-outform", "DER"))
     alias = ["-name", name] if name else []
     inputs = ("-inkey", key, "-in", certificate, "-passout", f"pass:{passphrase}", "-out", path)
-    story.openssl("pkcs12", "-export", *inputs, *options, *alias)
+    host_side.openssl("pkcs12", "-export", *inputs, *options, *alias)
     key.unlink(), certificate.unlink()
     return key_id
 
@@ -92,7 +92,7 @@ def test_a_folder_of_files_moves_into_the_vault(scene: story.Scene, monkeypatch:
     with pytest.raises(OptionError, match="PEM"):
         scene.recover(host, request_id, wanted, f"{FILES // 2}.p12")
     assert scene.recover(host, request_id, wanted, "back.key")["changed"]
-    public_key = story.openssl("pkey", "-in", host.folder / "back.key", "-pubout", "-outform", "DER")
+    public_key = host_side.openssl("pkey", "-in", host.folder / "back.key", "-pubout", "-outform", "DER")
     assert story.canonical.hash_bytes(public_key) == wanted
 
 
@@ -111,12 +111,12 @@ def test_a_certificate_in_one_file_counts_for_the_key_in_another(scene: story.Sc
     key, other = host.folder / "mail.key", host.folder / "other.p12"
     pkcs12(other, "secret")
     signing = host.folder / "signing.pem"
-    story.openssl(
+    host_side.openssl(
         *("req", "-x509", "-new", "-key", key, "-subj", "/CN=a", "-out", signing),
         *("-addext", "keyUsage=critical,digitalSignature"),
     )
     whole = ("pkcs12", "-export", "-nokeys", "-in", signing, "-passout", "pass:secret", "-out", host.folder / "c.p12")
-    story.openssl(*whole)
+    host_side.openssl(*whole)
     signing.unlink()
     items = [{"key": str(key)}, {"key": str(other), "passphrase": "secret"}]
     refused = [row["refusal"]["class"] for row in archive(scene, host, items)["results"] if row["refusal"]]
@@ -177,12 +177,12 @@ def test_a_key_may_be_in_two_files(scene: story.Scene) -> None:
     files = [host.folder / f"{year}.p12" for year in (2019, 2021)]
     key_id = pkcs12(files[0], "secret")
     key = host.folder / "a.key"
-    key.write_bytes(story.openssl("pkcs12", "-in", files[0], "-passin", "pass:secret", "-nocerts", "-nodes"))
+    key.write_bytes(host_side.openssl("pkcs12", "-in", files[0], "-passin", "pass:secret", "-nocerts", "-nodes"))
     renew = ("req", "-x509", "-new", "-key", key, "-subj", "/CN=a", "-out", host.folder / "a.pem", "-addext")
     for usage, state in (("keyAgreement", "archived"), ("digitalSignature", "refused")):
-        story.openssl(*renew, f"keyUsage=critical,{usage}")
+        host_side.openssl(*renew, f"keyUsage=critical,{usage}")
         inputs = ("-inkey", key, "-in", host.folder / "a.pem", "-passout", "pass:other", "-out", files[1])
-        story.openssl("pkcs12", "-export", *inputs)
+        host_side.openssl("pkcs12", "-export", *inputs)
         (host.folder / "a.pem").unlink()
         items = [{"key": str(path), "passphrase": passphrase} for path, passphrase in zip(files, ("secret", "other"))]
         result = archive(scene, host, items)
@@ -209,8 +209,8 @@ def test_mail_is_decrypted_with_a_key_on_a_brainpool_curve_in_a_file(scene: stor
     host = scene.machine("office")
     path, certificate = host.folder / "a.p12", host.folder / "a.pem"
     key_id = pkcs12(path, "secret", kind="EC:brainpoolP256r1")
-    certificate.write_bytes(story.openssl("pkcs12", "-in", path, "-passin", "pass:secret", "-nokeys"))
-    mail = story.openssl("cms", "-encrypt", "-aes256", "-outform", "DER", certificate, stdin=b"Hallo\n")
+    certificate.write_bytes(host_side.openssl("pkcs12", "-in", path, "-passin", "pass:secret", "-nokeys"))
+    mail = host_side.openssl("cms", "-encrypt", "-aes256", "-outform", "DER", certificate, stdin=b"Hallo\n")
     (host.folder / "a.p7m").write_bytes(mail)
     certificate.unlink()
     item = {"key": f"{path}#{key_id[:8]}", "passphrase": "secret"}
@@ -250,10 +250,10 @@ def test_without_cryptodome_a_key_under_rc4_only_decrypts(
     host = scene.machine("office")
     path, certificate = host.folder / "a.p12", host.folder / "a.pem"
     pkcs12(path, "secret", "-legacy", "-keypbe", "PBE-SHA1-RC4-128", usage="keyEncipherment", kind="RSA:2048")
-    certificate.write_bytes(story.openssl("pkcs12", "-legacy", "-in", path, "-passin", "pass:secret", "-nodes"))
+    certificate.write_bytes(host_side.openssl("pkcs12", "-legacy", "-in", path, "-passin", "pass:secret", "-nodes"))
     old = ("-v1", "PBE-SHA1-RC4-128", "-provider", "legacy", "-provider", "default", "-passout", "pass:secret")
-    story.openssl("pkcs8", "-topk8", *old, "-in", certificate, "-out", host.folder / "a.key")
-    mail = story.openssl("cms", "-encrypt", "-aes256", "-outform", "DER", certificate, stdin=b"Hello")
+    host_side.openssl("pkcs8", "-topk8", *old, "-in", certificate, "-out", host.folder / "a.key")
+    mail = host_side.openssl("cms", "-encrypt", "-aes256", "-outform", "DER", certificate, stdin=b"Hello")
     (host.folder / "a.p7m").write_bytes(mail)
     for module in ("Cryptodome.Cipher", "Cryptodome.IO"):
         monkeypatch.setitem(sys.modules, module, None)
@@ -290,7 +290,7 @@ def test_a_password_as_openssl_1_0_encoded_it(scene: story.Scene) -> None:
     host = scene.machine("office")
     path = host.folder / "a.p12"
     pkcs12(path, "pässwort€".encode().decode("latin-1"), *SCHEMES["openssl 1, Windows 7, Java 8"])
-    story.openssl("pkcs12", "-legacy", "-in", path, "-passin", "pass:pässwort€", "-noout")
+    host_side.openssl("pkcs12", "-legacy", "-in", path, "-passin", "pass:pässwort€", "-noout")
     assert archive(scene, host, [{"key": str(path), "passphrase": "pässwort€"}])["changed"]
     with pytest.raises(WrongPassphrase):
         archive(scene, host, [{"key": str(path), "passphrase": "pösswort€"}])

@@ -10,7 +10,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from plays import story
+from plays import host_side
 from rotation import removal_site
 from rotation.removal_site import Site
 
@@ -120,7 +120,7 @@ def test_a_signing_predecessor_only_warns_and_is_not_archived(site, playbook):
 def test_an_unreadable_predecessor_is_a_problem_that_stops_no_other_key(site, playbook, reported):
     key_id = _add_predecessor(site)
     old = site.key_dir / f"mail.key.{key_id[:16]}"
-    old.write_bytes(story.openssl("pkey", "-in", old, "-aes256", "-passout", f"pass:{removal_site.PASSWORD}"))
+    old.write_bytes(host_side.openssl("pkey", "-in", old, "-aes256", "-passout", f"pass:{removal_site.PASSWORD}"))
     site.replace_quorum()
     getattr(site, playbook)()
     assert any(message.id == "unreadable-old-key" and str(old) in message.cause for message in reported)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import datetime
 
 import pytest
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import AgentUnknown
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths, times
@@ -35,7 +35,7 @@ def test_a_proof_is_signed_and_kept(scene):
     assert (result["shares"], result["opened"], len(result["results"])) == (3, 2, 2)
     with open_vault({"backend": "sqlite", "path": str(scene.vault_path)}, True) as vault:
         (envelope,) = vault.read([paths.proof(result["agent_id"], 1)]).values()
-    certificate = story.openssl("x509", "-in", agent.folder / "signing.pem", "-outform", "DER")
+    certificate = host_side.openssl("x509", "-in", agent.folder / "signing.pem", "-outform", "DER")
     proof = Proof.verify(envelope, certificate, agent_id=result["agent_id"])
     assert (proof.shares, proof.opened, proof.failed) == (3, 2, 0)
 

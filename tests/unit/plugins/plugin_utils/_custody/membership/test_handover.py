@@ -10,7 +10,7 @@ import shutil
 from dataclasses import replace
 
 import pytest
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     AgentUnknown,
@@ -261,7 +261,7 @@ def test_one_agent_replaces_nobody(office):
 
 
 def der_of(agent, kind):
-    return story.openssl("x509", "-in", agent.folder / f"{kind}.pem", "-outform", "DER")
+    return host_side.openssl("x509", "-in", agent.folder / f"{kind}.pem", "-outform", "DER")
 
 
 def test_the_same_two_agents_replace_one_after_the_other(office):

@@ -11,7 +11,7 @@ import contextlib
 import pytest
 from agents import lost_quorum
 from agents.lost_quorum import Firm, Officer, join_lines
-from plays import problem_ends, story
+from plays import host_side, problem_ends, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
@@ -181,7 +181,9 @@ def test_a_new_certificate_is_added_without_a_share(firm, declined):
     host = firm.scene.machine("mail1")
     certificate = host.folder / "mail.pem"
     extensions = ("-addext", "keyUsage=critical,keyAgreement", "-addext", "basicConstraints=CA:FALSE")
-    story.openssl("req", "-x509", "-key", host.folder / "mail.key", "-subj", "/CN=a", "-out", certificate, *extensions)
+    host_side.openssl(
+        "req", "-x509", "-key", host.folder / "mail.key", "-subj", "/CN=a", "-out", certificate, *extensions
+    )
     assert archive(firm, item={"certificate": str(certificate)})["changed"]
     assert firm.read_revisions()[-1].certificates
     assert "dora" not in list_agents(firm)

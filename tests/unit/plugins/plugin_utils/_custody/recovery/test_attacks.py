@@ -20,7 +20,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from key_files import converted_keys
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     ApprovalMismatch,
@@ -232,7 +232,9 @@ def test_a_share_that_is_sealed_in_a_weaker_way_is_refused(case: Case, tmp_path:
     plain = tmp_path / "share"
     plain.write_bytes(share_text.dump(own_share(case, 0)))
     certificate = case.scene.agents[0].folder / "encryption.pem"
-    weaker = story.openssl("cms", "-encrypt", cipher, "-binary", "-in", plain, "-outform", "DER", "-recip", certificate)
+    weaker = host_side.openssl(
+        "cms", "-encrypt", cipher, "-binary", "-in", plain, "-outform", "DER", "-recip", certificate
+    )
     _replace_share(case, 0, weaker)
     with pytest.raises((OpenError, FormatError)):
         case.approve(0, on_relay=_with_record(case))
@@ -417,7 +419,7 @@ def test_a_host_cannot_record_a_key_that_it_does_not_hold(scene: story.Scene) ->
 
 
 def scene_key_id(host: story.Machine) -> str:
-    public = story.openssl("pkey", "-in", host.folder / "mail.key", "-pubout", "-outform", "DER")
+    public = host_side.openssl("pkey", "-in", host.folder / "mail.key", "-pubout", "-outform", "DER")
     return canonical.hash_bytes(public)
 
 
@@ -487,7 +489,7 @@ def test_a_host_cannot_register_another_hosts_key_as_signing(case: Case) -> None
         return results, relay
 
     def prove_the_own_key(step: str | None, relay: dict) -> dict:
-        own = story.openssl("pkey", "-in", signer.folder / "sign.key", "-pubout", "-outform", "DER")
+        own = host_side.openssl("pkey", "-in", signer.folder / "sign.key", "-pubout", "-outform", "DER")
         return {"prove": [canonical.hash_bytes(own)]} if step == "prove" else relay
 
     signer.on_reply, signer.on_relay = claim, prove_the_own_key
@@ -504,7 +506,7 @@ def test_a_key_that_is_archived_and_then_signs_is_frozen(scene: story.Scene) -> 
     scene.archive(host)
     # Rewritten by a tool that drops the usage, then declared to sign.
     path = host.folder / "mail.key"
-    path.write_bytes(story.openssl("pkey", "-in", path))
+    path.write_bytes(host_side.openssl("pkey", "-in", path))
     (host.folder / "state" / "receipts" / f"{key_id}.json").rename(host.folder / "receipt")
     item = {"key": str(path), "usage": "signature", "algorithm": "ec-p256", "regenerate": "never"}
     with pytest.raises(SigningRegisterRefused, match="ALARM"):

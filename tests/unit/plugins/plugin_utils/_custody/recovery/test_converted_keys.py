@@ -11,7 +11,7 @@ from auditing import discovering
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ed25519
 from key_files import converted_keys
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FrozenRefused, SigningRegisterRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths
@@ -52,7 +52,7 @@ class Pair:
             vault.create({paths.signing_key(identity.key_id_of_private_key(self.original)): b"squatted"})
 
     def certify(self):
-        story.openssl(
+        host_side.openssl(
             "req",
             "-new",
             "-key",
@@ -126,7 +126,7 @@ def test_an_import_finds_the_original_in_another_file(pair):
     old = pair.host.folder / "old"
     old.mkdir(mode=0o700)
     for path in (pair.path, pair.converted_path):
-        story.openssl(
+        host_side.openssl(
             "pkcs12",
             "-export",
             "-nocerts",

@@ -18,7 +18,7 @@ from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from encrypted_data import departed, efs_image, outlook_file
 from encrypted_data.departed import Case
 from faults import broken_objects, killing
-from plays import problem_ends, story
+from plays import host_side, problem_ends, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
@@ -60,7 +60,7 @@ def _past(enrolled: story.Scene, tmp_path_factory: pytest.TempPathFactory) -> Ca
         made.contents[name] = f"sealed under {name}\n".encode() + os.urandom(100)
         options = ["-encrypt", "-binary", "-aes-256-cbc", "-outform", "DER"]
         recipient = ["-recip", made.certificates / f"{name}.pem"]
-        sealed = story.openssl("cms", *options, *recipient, stdin=made.contents[name])
+        sealed = host_side.openssl("cms", *options, *recipient, stdin=made.contents[name])
         (made.worker.folder / f"{name}.p7m").write_bytes(sealed)
     return made
 
@@ -75,7 +75,7 @@ def outputs(case: Case) -> dict[str, bytes]:
 
 
 def _agent_id(agent: story.Agent) -> str:
-    return key_id_of_certificate(story.openssl("x509", "-in", agent.folder / "encryption.pem", "-outform", "DER"))
+    return key_id_of_certificate(host_side.openssl("x509", "-in", agent.folder / "encryption.pem", "-outform", "DER"))
 
 
 def last_event(case: Case) -> Event:
@@ -266,7 +266,7 @@ def test_only_the_requester_seals(case: Case, tmp_path: Path) -> None:
     assert not case.folder.exists()
     assert case.events()[-1] == ("recover_data", "refused")
     requester = case.scene.requester(case.worker)
-    story.openssl(
+    host_side.openssl(
         *("req", "-x509", "-new", "-key", requester["signing_key"], "-subj", "/CN=renewed", "-days", 9),
         *("-out", tmp_path / "renewed.pem", "-addext", "keyUsage=critical,digitalSignature"),
     )
@@ -476,7 +476,7 @@ def test_the_folder_can_be_verified_at_any_time(case: Case, tmp_path: Path) -> N
         done["summary"],
     )
     assert (status["request_id"], status["inputs"], status["failed"], status["problems"]) == (request_id, 3, 0, [])
-    assert status["signed_by"] == key_id_of_certificate(story.openssl("x509", "-in", requester, "-outform", "DER"))
+    assert status["signed_by"] == key_id_of_certificate(host_side.openssl("x509", "-in", requester, "-outform", "DER"))
     story.create_key_and_certificate(tmp_path / "k", tmp_path / "c", "other", "EC:P-256", "digitalSignature")
     assert (_look(case, str(tmp_path / "c"))["sealed"], _look(case, str(tmp_path / "c"))["sound"]) == (True, False)
     (case.folder / "files/new").unlink()
@@ -564,7 +564,7 @@ def test_keys_at_hand_are_sealed_as_well(case: Case) -> None:
     story.create_key_and_certificate(key, case.worker.folder / "own.pem", "own", "RSA:2048", "keyEncipherment")
     recipient = ["-recip", case.worker.folder / "own.pem"]
     (case.worker.folder / "own.p7m").write_bytes(
-        story.openssl("cms", "-encrypt", "-binary", "-outform", "DER", *recipient, stdin=b"mine")
+        host_side.openssl("cms", "-encrypt", "-binary", "-outform", "DER", *recipient, stdin=b"mine")
     )
     mail = outlook_file.build_encrypted_mail("x", (case.worker.folder / "own.p7m").read_bytes())
     outlook_file.write(case.worker.folder / "own.pst", {"Inbox": [mail]})

@@ -10,7 +10,7 @@ import hashlib
 import json
 
 import pytest
-from plays import problem_ends, story
+from plays import host_side, problem_ends, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     FormatError,
@@ -55,9 +55,9 @@ def test_a_request_made_after_archiving_is_no_new_revision_but_a_certificate_is(
     scene.archive(host)
     key, usage = host.folder / "mail.key", "keyUsage=critical,keyEncipherment"
     subject = ("-key", key, "-subj", "/CN=mail1", "-addext", usage)
-    story.openssl("req", "-new", *subject, "-out", host.folder / "mail.csr")
+    host_side.openssl("req", "-new", *subject, "-out", host.folder / "mail.csr")
     assert not scene.archive(host)["changed"]
-    story.openssl("req", "-x509", *subject, "-days", 30, "-out", host.folder / "mail.pem")
+    host_side.openssl("req", "-x509", *subject, "-days", 30, "-out", host.folder / "mail.pem")
     assert scene.archive(host)["results"][0]["record"] == 2
     assert not scene.archive(host)["changed"]
 
@@ -76,7 +76,7 @@ def test_a_lost_key_comes_back(scene: story.Scene, usage: str, algorithm: str) -
     assert answer["results"][0]["agents"] == ["agent-1", "agent-2"]
     # The same key with the same usage attribute, as openssl sees it too.
     assert (host.folder / "mail.key").read_bytes() == before
-    story.openssl(
+    host_side.openssl(
         "pkey", "-check" if algorithm.startswith(("rsa", "ec")) else "-noout", "-in", host.folder / "mail.key", "-noout"
     )
     # The host has a receipt again, and the one-time key is gone.
@@ -344,9 +344,9 @@ def test_a_damaged_file_at_the_place_is_no_key_that_is_back(scene: story.Scene) 
         agent.approve(scene.vault_path, request_id, "mail1")
     path = host.folder / "mail.key"
     whole = path.read_bytes()
-    der = bytearray(story.openssl("pkey", "-in", path, "-outform", "DER"))
+    der = bytearray(host_side.openssl("pkey", "-in", path, "-outform", "DER"))
     der[400] ^= 1  # in the private exponent: the public half stays whole
-    path.write_bytes(story.openssl("pkey", "-inform", "DER", stdin=bytes(der)))
+    path.write_bytes(host_side.openssl("pkey", "-inform", "DER", stdin=bytes(der)))
     damaged = path.read_bytes()
     for check_mode in (True, False):
         with pytest.raises(KeyUnreadable, match="move the file away"):
@@ -382,8 +382,8 @@ def test_what_an_agent_is_told_before_it_approves(scene: story.Scene) -> None:
     scene.archive(host)
     request_id = scene.ask(host, [key_id], reason="a block of YAML\n")
     preview = scene.agents[0].approve(scene.vault_path, request_id, "mail1", check_mode=True)
-    public = story.openssl("x509", "-in", host.folder / "requester.pem", "-pubkey", "-noout")
-    der = story.openssl("pkey", "-pubin", "-outform", "DER", stdin=public)
+    public = host_side.openssl("x509", "-in", host.folder / "requester.pem", "-pubkey", "-noout")
+    der = host_side.openssl("pkey", "-pubin", "-outform", "DER", stdin=public)
     assert preview["requester"] == {"subject": "CN=requester", "key_id": hashlib.sha256(der).hexdigest()}
     assert preview["reason"] == "a block of YAML"
     (row,) = preview["results"]

@@ -13,7 +13,7 @@ import pytest
 from ansible.parsing.dataloader import DataLoader
 from ansible.template import Templar
 from issuers.authorities import authority, create_csr, signed_by_openssl
-from plays import problem_ends, story
+from plays import host_side, problem_ends, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FileError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical
@@ -90,7 +90,7 @@ def test_a_combined_file_is_recovered_with_its_chain_or_a_warning(tmp_path: Path
     key_id = scene.generate(host, usage="key_transport", algorithm="rsa-2048")
     key = host.folder / "mail.key"
     ca = authority(tmp_path / "Issuing", authority(tmp_path / "Root"))
-    csr = story.openssl("req", "-new", "-key", key, "-subj", "/CN=mail1", "-addext", "keyUsage=keyEncipherment")
+    csr = host_side.openssl("req", "-new", "-key", key, "-subj", "/CN=mail1", "-addext", "keyUsage=keyEncipherment")
     issued = signed_by_openssl(ca, csr.decode())
     (host.folder / "mail.pem").write_text(issued)
     scene.archive(host)
@@ -152,10 +152,10 @@ def lost_key(scene: story.Scene, tmp_path: Path, request: pytest.FixtureRequest)
     source = getattr(request, "param", "nearby")
     host = scene.machine("mail1")
     key = host.folder / "mail.key"
-    story.openssl("genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", key)
+    host_side.openssl("genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", key)
     root = authority(tmp_path / "Root")
     ca = authority(tmp_path / "Issuing", root)
-    csr = story.openssl("req", "-new", "-key", key, "-subj", "/CN=mail1", "-addext", "keyUsage=keyAgreement")
+    csr = host_side.openssl("req", "-new", "-key", key, "-subj", "/CN=mail1", "-addext", "keyUsage=keyAgreement")
     text = signed_by_openssl(ca, csr.decode()) + ca.certificate.read_text() + root.certificate.read_text()
     certificate = (host.folder if source == "nearby" else tmp_path) / "mail.pem"
     certificate.write_text(text)
@@ -164,13 +164,13 @@ def lost_key(scene: story.Scene, tmp_path: Path, request: pytest.FixtureRequest)
         old = tmp_path / "old"
         old.mkdir()
         files = ("-inkey", key, "-in", certificate, "-out", old / "mail.pfx")
-        story.openssl("pkcs12", "-export", *files, "-passout", "pass:secret")
+        host_side.openssl("pkcs12", "-export", *files, "-passout", "pass:secret")
         (old / "list.csv").write_text("file,owner,password\nmail.pfx,mail1,secret\n")
         host.run("key_import", path=str(old), list="list.csv", recovery_groups=scene.groups())
     else:
         named = {"certificate": str(certificate)} if source == "certificate" else {}
         scene.archive(host, item={"usage": "key_agreement", **named})
-    key_id = canonical.hash_bytes(story.openssl("pkey", "-in", key, "-pubout", "-outform", "DER"))
+    key_id = canonical.hash_bytes(host_side.openssl("pkey", "-in", key, "-pubout", "-outform", "DER"))
     key.unlink()
     certificate.unlink()
 

@@ -10,7 +10,7 @@ from dataclasses import replace
 
 import pytest
 from agents.changing_office import Office, prove
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import RecordMismatch
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical, paths, periods, times
@@ -71,7 +71,7 @@ def test_a_forged_revision_makes_nobody_s_share_go(tmp_path):
 def make_decision(office, targets):
     """A decision of a requester who names what it likes."""
     expires = times.format_time(times.now() + periods.parse_duration("1h", "x"))
-    certificate = story.openssl("x509", "-in", office.scene.folder / "office.pem", "-outform", "DER")
+    certificate = host_side.openssl("x509", "-in", office.scene.folder / "office.pem", "-outform", "DER")
     made = decision_statement.build("protect", targets, "a test", expires, certificate)
     key = read_private_key(str(office.scene.folder / "office.key"), None, "x")
     decision_id, envelope = made.compute_id(), made.sign(key)

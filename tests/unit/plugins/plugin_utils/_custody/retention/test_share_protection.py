@@ -10,7 +10,7 @@ import datetime
 
 import pytest
 from agents.layers import count_unprotected_keys
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
@@ -36,8 +36,8 @@ def drop_plain(scene, agents):
     """Destroy these agents' shares without the layer, as a quorum would decide it."""
     with open_vault({"backend": "sqlite", "path": str(scene.vault_path)}, False) as vault:
         for agent in agents:
-            key_id = story.openssl("x509", "-in", agent.folder / "encryption.pem", "-noout", "-pubkey")
-            der = story.openssl("pkey", "-pubin", "-outform", "DER", stdin=key_id)
+            key_id = host_side.openssl("x509", "-in", agent.folder / "encryption.pem", "-noout", "-pubkey")
+            der = host_side.openssl("pkey", "-pubin", "-outform", "DER", stdin=key_id)
             vault.destroy(vault.list(f"shares/{story.canonical.hash_bytes(der)}/"))
 
 

@@ -14,7 +14,7 @@ from unittest import mock
 import pytest
 from cryptography.hazmat.primitives import serialization
 from key_files.made_keys import create_key_and_certificate
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical, paths
@@ -496,7 +496,7 @@ def test_a_migration_while_the_key_is_sealed_fails_the_task(archive, host, vault
 def certify(host):
     usage = ("-addext", "keyUsage=critical,keyAgreement", "-addext", "basicConstraints=CA:FALSE")
     files = ("-key", host.folder / "mail.key", "-out", host.folder / "mail.pem")
-    story.openssl("req", "-x509", "-subj", "/CN=mail", *files, *usage)
+    host_side.openssl("req", "-x509", "-subj", "/CN=mail", *files, *usage)
 
 
 def test_a_new_certificate_needs_only_a_record(archive, host, key_id):

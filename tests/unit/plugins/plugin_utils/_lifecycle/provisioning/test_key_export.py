@@ -12,7 +12,7 @@ import json
 import os
 
 import pytest
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing import (
@@ -129,9 +129,9 @@ def test_a_password_gets_into_the_vault_whenever_the_run_ends(host: story.Machin
         value = json.loads(vault.read([row["password_object"]])[row["password_object"]])
     message = scene.folder / "message"
     message.write_bytes(base64.b64decode(value["message"]))
-    opened = story.openssl("cms", "-decrypt", "-inform", "DER", "-in", message, "-inkey", scene.folder / "o.key")
+    opened = host_side.openssl("cms", "-decrypt", "-inform", "DER", "-in", message, "-inkey", scene.folder / "o.key")
     password = opened.decode().splitlines()[0]
-    story.openssl("pkey", "-in", row["dest"], "-passin", "stdin", stdin=password.encode())
+    host_side.openssl("pkey", "-in", row["dest"], "-passin", "stdin", stdin=password.encode())
     assert password not in json.dumps(events(host))
 
 
@@ -149,8 +149,8 @@ def test_a_message_in_the_vault_can_have_a_post_quantum_layer(host: story.Machin
     inner = post_quantum_layer_open.remove_layer(base64.b64decode(value["message"]), key, digest)
     (scene.folder / "inner").write_bytes(inner)
     message = ("-in", scene.folder / "inner", "-inkey", owner.folder / "encryption.key")
-    password = story.openssl("cms", "-decrypt", "-inform", "DER", *message).decode().splitlines()[0]
-    story.openssl("pkey", "-in", row["dest"], "-passin", "stdin", stdin=password.encode())
+    password = host_side.openssl("cms", "-decrypt", "-inform", "DER", *message).decode().splitlines()[0]
+    host_side.openssl("pkey", "-in", row["dest"], "-passin", "stdin", stdin=password.encode())
 
 
 def test_what_the_vault_knows_to_sign_or_froze_goes_nowhere(host: story.Machine, scene: story.Scene) -> None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
@@ -96,7 +96,7 @@ def test_a_changed_wish_is_carried_out(scene, host):
     changed["subject"] = "CN=another"
     result = provision(scene, host, keys=keys)
     assert [row["changed"] for row in result["requested"]["results"]] == [False, True]
-    assert "another" in story.openssl("req", "-in", changed["path"], "-noout", "-subject").decode()
+    assert "another" in host_side.openssl("req", "-in", changed["path"], "-noout", "-subject").decode()
 
 
 def test_a_lost_key_leaves_the_others_done(scene, host):
@@ -115,7 +115,7 @@ def test_a_signing_key_has_no_way_into_the_vault(scene, host):
     """Only the signing register knows the usage, since OpenSSL's copy of the key does not state it."""
     signer = scene.machine(f"{host.name}-signer")
     scene.generate(signer, "sign.key", "signature")
-    story.openssl("pkey", "-in", signer.folder / "sign.key", "-out", host.folder / "sign.key")
+    host_side.openssl("pkey", "-in", signer.folder / "sign.key", "-out", host.folder / "sign.key")
     mislabelled = declare(host, "sign", usage="key_agreement", accept_declared_usage=True)
     with pytest.raises(SigningRegisterRefused) as raised:
         provision(scene, host, keys=[declare(host, "mail"), mislabelled])

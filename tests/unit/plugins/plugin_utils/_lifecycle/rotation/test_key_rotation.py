@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 from faults.outside import inspect_vault, key_id
-from plays import story
+from plays import host_side, story
 from rotation.rotating import RotationHost, create_ca
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
@@ -130,7 +130,7 @@ def test_a_short_certificate_is_not_replaced_on_every_run(
 ) -> None:
     signer = ("-CA", rotated.authority, "-CAkey", rotated.authority, "-copy_extensions", "copy", "-days", 9)
     folder = rotated.host.folder
-    story.openssl("x509", "-req", "-in", folder / "tls.csr", *signer, "-out", folder / "tls.pem")
+    host_side.openssl("x509", "-req", "-in", folder / "tls.csr", *signer, "-out", folder / "tls.pem")
     assert states(rotated)["tls"] == "current"
     later(monkeypatch, 4)
     assert states(rotated)["tls"] == "current"
@@ -175,7 +175,7 @@ def test_a_successor_waits_for_its_certificate(rotated: RotationHost) -> None:
     for bad in (
         None,
         b"",
-        story.openssl("x509", "-req", "-in", folder / "mail.csr.next", *by),
+        host_side.openssl("x509", "-req", "-in", folder / "mail.csr.next", *by),
         good.read_bytes()[:300],
         (folder / "tls.pem").read_bytes(),
         (folder / "mail.csr.next").read_bytes(),
@@ -300,14 +300,16 @@ def test_a_declared_usage_destroys_nothing(
             made = {"key": str(folder / name), "usage": "signature", "algorithm": "ec-p256"}
             rotated.host.run("private_key", keys=[made])
         else:
-            story.openssl("genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", folder / name)
+            host_side.openssl(
+                "genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", folder / name
+            )
             (folder / name).chmod(0o600)
         more = ("-addext", f"keyUsage={usage}") if usage else ()
         subject = ("req", "-x509", "-key", folder / name, "-subj", "/CN=own", "-days", "9", *more)
         settings = folder / "settings"
         settings.write_text("[req]\ndistinguished_name = dn\n[dn]\n")
         pem = folder / name.replace("key", "pem")
-        story.openssl(*subject, "-config", settings, "-out", pem)
+        host_side.openssl(*subject, "-config", settings, "-out", pem)
     item = {"key": str(key), "usage": "signature", **({"certificate": str(certificate)} if named else {})}
     before, old = key.read_bytes(), key_id(key)[:16]
     result, left = announced(rotated, folder, item)

@@ -20,7 +20,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import pkcs12
 from faults.outside import inspect_vault, key_id
 from issuers.authorities import authority, create_csr, signed_by_openssl
-from plays import story
+from plays import host_side, story
 from rotation.estate import TLS, Estate
 from rotation.job_place import ScheduledJob
 from rotation.renewing import Roles, Service
@@ -402,7 +402,7 @@ def test_an_old_key_with_the_former_passphrase_is_named_with_the_way_to_change_i
     site.provision(item)
     site.rotate(item, key_ids=[site.rotate(item)["results"][0]["key_id"]])
     passphrase = item.pop("passphrase").encode()
-    Path(item["key"]).write_bytes(story.openssl("pkey", "-in", item["key"], "-passin", "stdin", stdin=passphrase))
+    Path(item["key"]).write_bytes(host_side.openssl("pkey", "-in", item["key"], "-passin", "stdin", stdin=passphrase))
     site.rotate(item)
     (text,) = {message.format() for message in reported if message.id == "unreadable-old-key"}
     assert "as old_passphrase" in text and "named like another key" in text

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from faults.outside import inspect_vault, key_id
 from key_files import file_acl
-from plays import story
+from plays import host_side, story
 from rotation.rotating import RotationHost, create_ca
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
@@ -149,13 +149,13 @@ def test_the_certificate_of_a_destroyed_key_still_verifies(rotated: RotationHost
     folder = rotated.host.folder
     (tmp_path / "text").write_text("signed before")
     signed = ("-sha256", "-sign", folder / "tls.key", "-out", tmp_path / "signature", tmp_path / "text")
-    story.openssl("dgst", *signed)
+    host_side.openssl("dgst", *signed)
     rotated.rotate()
     assert not old_of(rotated, "tls").exists()
     certificate = folder / f"tls.pem.{rotated.made['tls'][1][:16]}"
-    (tmp_path / "public").write_bytes(story.openssl("x509", "-noout", "-pubkey", "-in", certificate))
+    (tmp_path / "public").write_bytes(host_side.openssl("x509", "-noout", "-pubkey", "-in", certificate))
     checked = ("-verify", tmp_path / "public", "-signature", tmp_path / "signature", tmp_path / "text")
-    assert b"Verified OK" in story.openssl("dgst", "-sha256", *checked)
+    assert b"Verified OK" in host_side.openssl("dgst", "-sha256", *checked)
 
 
 def test_no_moment_that_has_not_come(rotated: RotationHost) -> None:

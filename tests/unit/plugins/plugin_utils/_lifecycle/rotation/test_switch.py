@@ -20,7 +20,7 @@ from faults.outside import key_id
 from hsm import token_scene
 from issuers.authorities import EC, RSA, authority, create_csr, signed_by_openssl
 from plays import story
-from plays.story import openssl
+from plays.host_side import openssl
 from rotation.estate import PASSWORD, TLS, Estate
 from rotation.rotating import EFFECTS
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from plays import problem_ends, story
+from plays import host_side, problem_ends
 from rotation.removal_site import PASSWORD, Site
 
 from ansible_collections.keyops.lifecycle.plugins.filter.retired_keys import retired_keys
@@ -52,7 +52,7 @@ def _describe_export(site: Site, name: str, items: list[dict], recipient: dict |
         return {**export, "password": PASSWORD}
     message = str(site.directory / f"{name}.p7m")
     if way == "public key":
-        public_key = story.openssl("pkey", "-in", recipient["key"], "-pubout").decode()
+        public_key = host_side.openssl("pkey", "-in", recipient["key"], "-pubout").decode()
         return {**export, "password_to": {"public_key": public_key, "dest": message}}
 
     certificate = site.directory / "certificates" / f"{name}.pem"

@@ -11,7 +11,7 @@ import sqlite3
 
 import pytest
 from agents import company
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     KeyopsError,
@@ -231,11 +231,11 @@ def test_a_key_is_found_by_what_people_know_of_it(firm):
     extensions = ["-addext", "keyUsage=keyAgreement", "-addext", "subjectAltName=email:alice@example.com"]
     extensions += ["-addext", "basicConstraints=CA:FALSE"]
     subject = ["-subj", "/CN=Alice/emailAddress=old@example.com", "-set_serial", "0x0abcde"]
-    story.openssl("req", "-x509", "-key", key, "-out", certificate, *subject, *extensions)
+    host_side.openssl("req", "-x509", "-key", key, "-out", certificate, *subject, *extensions)
     key_id = firm.archive("mail1")
     firm.archive("mail2")
     printed = [
-        story.openssl("x509", "-in", certificate, "-noout", *options).decode().strip()
+        host_side.openssl("x509", "-in", certificate, "-noout", *options).decode().strip()
         for options in (["-serial"], ["-fingerprint", "-sha1"], ["-fingerprint", "-sha256"])
     ]
     for text in ("mail1", "Alice@Example.com", "old@example.com", "\u200e0a bc de", "703710", key_id[:8], *printed):
@@ -251,7 +251,7 @@ def test_a_key_is_found_by_what_people_know_of_it(firm):
 def test_a_key_is_found_by_a_serial_number_that_is_not_positive(firm, serial, texts):
     key, certificate = (firm.directory / "mail1" / name for name in ("mail.key", "mail.pem"))
     options = ["-addext", "keyUsage=keyAgreement", "-addext", "basicConstraints=CA:FALSE", "-set_serial", serial]
-    story.openssl("req", "-x509", "-key", key, "-out", certificate, "-subj", "/CN=Alice", *options)
+    host_side.openssl("req", "-x509", "-key", key, "-out", certificate, "-subj", "/CN=Alice", *options)
     key_id = firm.archive("mail1")
     for text in texts:
         (row,) = firm.read_status(find=text)["results"]

@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 import pytest
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths
@@ -66,7 +66,7 @@ def test_an_archiver_that_may_not_compare_asks_whether_everything_is_there(tmp_p
     story.create_key_and_certificate(
         tmp_path / "key", tmp_path / "certificate", "carol", "EC:P-256", "digitalSignature"
     )
-    revisions = [record_with(agents, story.openssl("x509", "-in", tmp_path / "certificate", "-outform", "DER"))]
+    revisions = [record_with(agents, host_side.openssl("x509", "-in", tmp_path / "certificate", "-outform", "DER"))]
     archiver = Restricted(filled(agents), reading=("sealed/", "shares/"))
     assert set(confirmed_archives.read(archiver, [KEY], {KEY: revisions}).revisions) == {(KEY, revisions[0].sealed_key)}
     assert (

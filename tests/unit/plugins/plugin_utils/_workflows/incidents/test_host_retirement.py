@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 from agents import post
-from plays import story
+from plays import host_side
 from rotation import removal_site
 from rotation.removal_site import Site
 
@@ -82,11 +82,11 @@ def test_the_certificate_of_an_imported_key_stays_valid(site, is_gone):
     _key_id, own = _add_certified_key(site, "mail")
     key = site.directory / "alice.key"
     certificate = site.directory / "alice.pem"
-    story.openssl("genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", key)
+    host_side.openssl("genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", key)
     site.certify(str(key), certificate, "keyAgreement")
     bundle = site.key_dir / "alice.p12"
     password = removal_site.PASSWORD
-    story.openssl(
+    host_side.openssl(
         "pkcs12", "-export", "-inkey", key, "-in", certificate, "-passout", f"pass:{password}", "-out", bundle
     )
     listed = site.directory / "list.csv"
@@ -316,10 +316,10 @@ def test_another_programs_tls_key_is_removed_without_an_archive(site):
     certificate = site.directory / "www.pem"
     item = site.declare("www", "authentication", certificate=str(certificate))
     site.generate()
-    Path(item["key"]).write_bytes(story.openssl("pkey", "-in", item["key"]))
+    Path(item["key"]).write_bytes(host_side.openssl("pkey", "-in", item["key"]))
     extensions = ["keyUsage=digitalSignature", "extendedKeyUsage=serverAuth", "basicConstraints=CA:FALSE"]
     arguments = [word for extension in extensions for word in ("-addext", extension)]
-    story.openssl("req", "-x509", "-key", item["key"], "-subj", "/CN=www", *arguments, "-out", certificate)
+    host_side.openssl("req", "-x509", "-key", item["key"], "-subj", "/CN=www", *arguments, "-out", certificate)
     site.retire()
     assert not Path(item["key"]).exists()
 

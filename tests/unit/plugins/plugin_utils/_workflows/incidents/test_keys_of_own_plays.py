@@ -9,7 +9,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from plays import story
+from plays import host_side
 from rotation.removal_site import Site
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import NotArchivedRefused
@@ -100,7 +100,7 @@ def test_a_certificate_identifies_an_encrypted_key_as_stolen_but_never_clears_it
     if not is_certificate_of_stolen_key:
         site.certify(str(site.ca.key), certificate)
     certificate.write_text(certificate.read_text() + Path(site.ca.certificate).read_text())
-    key.write_bytes(story.openssl("pkey", "-in", key, "-aes256", "-passout", "pass:a test's passphrase"))
+    key.write_bytes(host_side.openssl("pkey", "-in", key, "-aes256", "-passout", "pass:a test's passphrase"))
     describe(site, key, is_encrypted=True, files={"certificate": str(certificate)})
 
     result = report(site, key_id)
@@ -138,7 +138,7 @@ def test_a_retirement_removes_a_combined_file_only_if_a_play_declares_it(site, i
 
 def test_a_description_does_not_get_another_key_removed(site):
     key, _key_id = add_certified_key(site, is_combined=True)
-    story.openssl("req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=other", "-keyout", key, "-out", key)
+    host_side.openssl("req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=other", "-keyout", key, "-out", key)
     describe(site, key, files={"certificate": str(key)})
 
     site.retire()

@@ -11,7 +11,7 @@ from pathlib import Path
 from unittest import mock
 
 import pytest
-from plays import story
+from plays import host_side
 from rotation.removal_site import Site, advance_clock
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import AlgorithmUnavailable
@@ -94,7 +94,7 @@ def test_self_signed_certificate_needs_no_revocation(site):
     item = site.declare("mail", "signature")
     key_id = site.generate()
     certificate = site.directory / "own.pem"
-    story.openssl("req", "-x509", "-key", item["key"], "-subj", "/CN=own", "-out", certificate)
+    host_side.openssl("req", "-x509", "-key", item["key"], "-subj", "/CN=own", "-out", certificate)
     assert site.compromise(certificate=str(certificate))["key_ids"] == [key_id]
     assert list_unfinished(site) == []
 

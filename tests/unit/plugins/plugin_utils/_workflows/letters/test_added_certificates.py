@@ -10,7 +10,7 @@ import shutil
 
 import pytest
 from issuers.authorities import authority, signed_by_openssl
-from plays import story
+from plays import host_side
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open
 def certify(firm, host):
     """Have a certificate issued for the host's key, and archive again."""
     ca = authority(host.folder.with_name(f"ca-{len(list(firm.directory.iterdir()))}"))
-    request = story.openssl(
+    request = host_side.openssl(
         *("req", "-new", "-key", host.folder / "mail.key", "-subj", "/CN=mail", "-addext", "keyUsage=keyAgreement")
     )
     (host.folder / "mail.pem").write_text(signed_by_openssl(ca, request.decode()))

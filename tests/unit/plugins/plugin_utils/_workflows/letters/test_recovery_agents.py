@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from agents import company
 from agents.post import Post
-from plays import story
+from plays import host_side
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import QuorumNotReached, RecoveryGroupError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import spoken_code, times
@@ -247,7 +247,7 @@ def test_a_successor_renews_their_certificate_in_the_middle(tmp_path):
     post, own = Post(firm), firm.people["emil"].folder
     post.converge(until="take_over")
     firm.people["emil"].take_over(firm.path, firm.people["anna"])
-    story.openssl("x509", "-in", own / "signing.pem", "-key", own / "signing.key", "-out", own / "signing.pem")
+    host_side.openssl("x509", "-in", own / "signing.pem", "-key", own / "signing.key", "-out", own / "signing.pem")
     post.converge()
     assert_retired(post, ["emil", "ben"], ["anna", "ben"])
 

@@ -10,7 +10,7 @@ import datetime
 
 import pytest
 from cryptography import x509
-from plays import story
+from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     OptionError,
@@ -165,7 +165,7 @@ def test_export_once_is_only_for_signing_usages(policy: dict) -> None:
 
 def test_the_help_desk_is_a_path_or_pem_and_excludes_plaintext(scene: story.Scene) -> None:
     path = scene.agents[0].folder / "encryption.pem"
-    expected = story.openssl("x509", "-in", path, "-outform", "DER")
+    expected = host_side.openssl("x509", "-in", path, "-outform", "DER")
     assert help_desk.read_recipient(str(path), False) == help_desk.read_recipient(path.read_text(), False) == expected
     assert help_desk.read_recipient(None, True) is None
     with pytest.raises(OptionError, match="contradicts"):
