@@ -67,6 +67,8 @@ def test_a_run_with_deprecations_fails(tmp_path: Path) -> None:
     (tmp_path / "action_plugins/old.py").write_text(_OLD_ACTION)
     _write_play(tmp_path, [{"old": {}}])
     (tmp_path / "test_old.py").write_text(_OLD_TEST)
+    (tmp_path / "tests").mkdir()
+    (tmp_path / "tests/durations.txt").touch()
     environment = {**os.environ, "PYTHONPATH": f"{CHECKOUT}/tests:{CHECKOUT}/tests/lib:{CHECKOUT}/.build/collections"}
     command = [sys.executable, "-m", "pytest", "-p", "conftest", "--basetemp", "temporary"]
     done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)

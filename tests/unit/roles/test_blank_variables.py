@@ -33,7 +33,7 @@ NAMED = """
     audit_respond audit_search audit_tokens audit_trust_anchors audit_verdict audit_weak_keys certify_keys crls
     data_folder data_on_missing_key data_owner data_sources data_wait decision_certificate decision_id decision_key
     decision_keys deposit_group deposit_key deposit_receipt_certificate depositor_certificate destroyer_vault disks
-    efs efs_packages expected_heads exports has_tokens host hosts import_dir import_list key_owner keys
+    expected_heads exports has_tokens host hosts import_dir import_list key_owner keys
     log_signing_certificates migrate_destination migrate_source minimum_threshold officer_vault on_refusal
     package_index packages people people_columns people_keep_valid people_keys people_plaintext_pages post_quantum
     purpose reason recovery_groups remove_delivered report_dir request_disk request_id request_key_ids request_keys

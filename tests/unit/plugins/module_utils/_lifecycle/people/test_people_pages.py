@@ -56,7 +56,14 @@ def test_neither_the_vaults_root_nor_a_namesake_gets_a_fingerprint(station, tmp_
     assert read_pkcs12(station.file("a"), station.read_password("a"))[1] == 1
     assert "SHA-256" not in page
     assert "ask your help desk for that root" in page
-    assert "keyops_trusted_roots" in warning
+    assert "no fingerprint of the root" in warning
+
+
+@pytest.mark.controller
+def test_the_remedy_for_a_page_without_a_root_names_the_variable():
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._messages.catalogue import entries
+
+    assert "keyops_trusted_roots" in entries.BY_ID["page-without-root"].remedy
 
 
 def test_the_page_names_the_file_of_each_certificate(station):
