@@ -20,7 +20,8 @@ _OLDEST_PYTHON = (3, 14) if sys.platform == "win32" else (3, 15)
 if sys.version_info < _OLDEST_PYTHON:
     sys.exit(
         f"Error: keyops-agent requires Python 3.15 or later, but was installed with {platform.python_version()}. "
-        "Your keys stay as they are. Install Python 3.15, and then run: pipx reinstall --python python3.15 keyops-agent"
+        "Your keys stay as they are. Install Python 3.15. If you used pipx, then run: pipx reinstall --python "
+        "python3.15 keyops-agent. If you used pip, repeat the installation in a new virtual environment of python3.15."
     )
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "_bundled"))

@@ -52,6 +52,7 @@ def test_a_playbook_stops_before_its_first_play(disguise, required, found):
     assert result.stderr.count(f"requires {required} or later on the controller") == 1
     assert f"has {found}." in result.stderr
     assert "python3.15 -m venv" in result.stderr
+    assert "run the role schedule" in result.stderr
     named_files = [word for word in result.stderr.split() if word.endswith((".txt", ".md"))]
     assert [Path(name).is_file() for name in named_files] == [True, True]
 

@@ -61,5 +61,6 @@ def _describe_upgrade(outdated: dict[str, str]) -> str:
         f"Hosts need no upgrade. Install Python {python}, and run Ansible from a new virtual environment:\n"
         f"  python{python} -m venv {environment} && . {environment}/bin/activate\n"
         f"  python3 -m pip install ansible-core -r {requirements}\n"
-        f"For scheduled jobs, AWX and RHEL, see {_COLLECTION / 'docs/how-to/upgrade.md'}"
+        "A scheduled job keeps its old Ansible until you run the role schedule from that environment. "
+        f"For AWX, RHEL and keyops-agent, see {_COLLECTION / 'docs/how-to/upgrade.md'}"
     )

@@ -30,7 +30,9 @@ def describe(name: str) -> Message:
     """Return the problem of a variable that the collection does not know."""
     nearest = variable_names.find_nearest(name)
     cause = f"{name}: keyops.lifecycle has no such variable" + (f"; did you mean {nearest}?" if nearest else "")
-    remedy = offer(f"Correct its name. If it is your own, use a prefix other than {variable_names.PREFIX}", "correct")
+    remedy = offer(
+        f"Correct its name, or delete it. If it is your own, use a prefix other than {variable_names.PREFIX}", "correct"
+    )
     return Message("unknown-variable", cause, remedy, place=name)
 
 

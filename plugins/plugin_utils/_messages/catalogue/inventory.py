@@ -100,7 +100,7 @@ ENTRIES: tuple[Entry, ...] = (
         "unknown-variable",
         Kind.PROBLEM,
         "A variable has this collection's prefix, but the collection does not know it. Its host gets no first key",
-        "Correct its name. If it is your own, use another prefix",
+        "Correct its name, or delete it. If it is your own, use another prefix",
     ),
     Entry(
         "unquoted-key-owner",
