@@ -6,7 +6,7 @@
 as_keyops() { runuser --user keyops -- "$@"; }
 
 step "$(systemctl --version | sed -n 1p) is running; creating the users and the CA"
-python3 -m compileall -q ../../plugins # the jobs' user could not keep the bytecode
+/opt/ansible/bin/python -m compileall -q ../../plugins # the jobs' user could not keep the bytecode
 install -d -m 0777 /run/scenario
 for user in keyops ops; do
     useradd --create-home --password '*' "$user"

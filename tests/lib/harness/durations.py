@@ -2,12 +2,13 @@
 
 """Record in tests/durations.txt which unit tests exceed their budget in ``make test``, and read that file.
 
-A test is named by its file's name and its function, without the directory, so a file can move. A run replaces only
-the entries of the files that it has run.
+A test is named by its file's name and its function, without the directory, so a file can move. A run replaces the
+entries of the tests that it has run, and drops those of tests that no longer exist.
 """
 
 from __future__ import annotations
 
+import re
 import time
 from collections import defaultdict
 from collections.abc import Generator
@@ -24,7 +25,8 @@ _HEADER = "# Written by `make durations`: the seconds for one case of each unit 
 
 def name_test(node_id: str) -> str:
     """Return the name under which a case's function is recorded."""
-    return node_id.partition("[")[0].rpartition("/")[2]
+    path, *_classes, function = node_id.partition("[")[0].split("::")
+    return f"{Path(path).name}::{function}"
 
 
 def read_durations(checkout: Path) -> dict[str, float]:
@@ -36,15 +38,22 @@ def read_durations(checkout: Path) -> dict[str, float]:
 
 def update_durations(checkout: Path, measured: dict[str, list[float]]) -> None:
     """Store the tests that exceed the budget, given the seconds of each of their cases."""
-    measured_files = {name.partition("::")[0] for name in measured}
-    other_files = {path.name for path in checkout.glob("tests/unit/**/test_*.py")} - measured_files
-    recorded = read_durations(checkout)
-    durations = {name: seconds for name, seconds in recorded.items() if name.partition("::")[0] in other_files}
+    unmeasured = _list_tests(checkout) - measured.keys()
+    durations = {name: seconds for name, seconds in read_durations(checkout).items() if name in unmeasured}
     for name, cases in measured.items():
         if sum(cases) > BUDGET:
             durations[name] = sum(cases) / len(cases)
     lines = [f"{name} {seconds:.4f}\n" for name, seconds in durations.items()]
     (checkout / _FILE).write_text(_HEADER + "".join(sorted(lines)), encoding="utf-8")
+
+
+def _list_tests(checkout: Path) -> set[str]:
+    """Return the names of all unit tests that exist."""
+    names = set()
+    for path in checkout.glob("tests/unit/**/test_*.py"):
+        functions = re.findall(r"def (test_\w+)", path.read_text(encoding="utf-8"))
+        names.update(f"{path.name}::{function}" for function in functions)
+    return names
 
 
 def _read_clock() -> float:

@@ -23,7 +23,7 @@ TIERS = ("quick", "system", "full")
 def pytest_addoption(parser: pytest.Parser) -> None:
     """Add the options ``--tier`` and ``--record-durations``."""
     parser.addoption("--tier", action="append", choices=TIERS, help="run only this tier (repeatable; default: all)")
-    parser.addoption("--record-durations", action="store_true", help="update tests/durations.txt for the files run")
+    parser.addoption("--record-durations", action="store_true", help="update tests/durations.txt for the tests run")
 
 
 def pytest_configure(config: pytest.Config) -> None:

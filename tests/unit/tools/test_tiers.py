@@ -97,14 +97,16 @@ def test_durations_directories_and_markers_assign_the_tier(tmp_path, arguments, 
     assert sorted(re.findall(r"::test_(\S+)", output)) == sorted(expected.split())
 
 
-def test_a_recording_replaces_the_entries_of_its_files_and_drops_those_of_deleted_ones(tmp_path):
+def test_a_recording_replaces_the_entries_of_its_tests_and_drops_those_of_deleted_ones(tmp_path):
     former = "test_timed.py::test_cheap 9\ntest_other.py::test_slow 9\ntest_deleted.py::test_slow 9\n"
-    write_files(tmp_path, {"unit/test_timed.py": TIMED_TESTS, "unit/test_other.py": "", "durations.txt": former})
+    former += "test_timed.py::test_slow 9\n"
+    others = {"unit/test_other.py": UNIT_TESTS, "unit/namesake/test_timed.py": UNIT_TESTS}
+    write_files(tmp_path, {"unit/test_timed.py": TIMED_TESTS, **others, "durations.txt": former})
 
     run_pytest(tmp_path, "--record-durations", "tests/unit/test_timed.py")
 
     slow = {f"test_timed.py::test_{name}" for name in ("first_user", "second_user", "matrix")}
-    assert set(durations.read_durations(tmp_path)) == {*slow, "test_other.py::test_slow"}
+    assert set(durations.read_durations(tmp_path)) == {*slow, "test_other.py::test_slow", "test_timed.py::test_slow"}
 
 
 def test_the_workflow_runs_every_stage():
