@@ -80,7 +80,8 @@ def test_a_key_and_a_disk_key_are_recovered_with_host_and_agents_in_fips_mode(tm
         {"key_id": disk_key_id, "key": str(host.folder / "disk.key")},
     ]
     tasks = local_play.build_recovery_tasks_for_items(host, scene, items, items)
-    controller.run(host, tasks, "-e", f"ansible_python_interpreter={fips.interpreter()}")
+    interpreters = f"ansible_python_interpreter={fips.interpreter()} agent_python={fips.agent_interpreter()}"
+    controller.run(host, tasks, "-e", interpreters)
     assert key.read_bytes() == original
     assert luks_images.opens(image, (host.folder / "disk.key").read_bytes())
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import functools
 import subprocess
+from pathlib import Path
 
 from harness import prerequisites
 
@@ -18,3 +19,8 @@ def interpreter() -> str:
     prerequisites.require("debian-mirror", "python3-cryptography")
     command = [str(prerequisites.CHECKOUT / "tests/tools/fips-python")]
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
+
+
+def agent_interpreter() -> str:
+    """Return the path of a Python in FIPS mode that is new enough for keyops-agent."""
+    return str(Path(interpreter()).with_name("agent-python"))

@@ -183,7 +183,7 @@ def build_approval_task(scene: story.Scene, agent: story.Agent) -> dict:
     """Return the task in which an agent answers the letter of the recovery request registered as ``asked``."""
     letters = scene.vault_path.parent / "letters"
     letter = f"{{{{ lookup('ansible.builtin.fileglob', '{letters}/outbox/{agent.name}-approve-*') }}}}"
-    argv = command.build_argv("{{ ansible_python_interpreter }}")  # so that the agent shares the host's FIPS mode
+    argv = command.build_argv("{{ agent_python | default(ansible_playbook_python) }}")
     argv += ["answer", letter, "--dir", str(agent.folder), "--output", str(letters / "inbox")]
     return {
         "name": f"{agent.name} approves",
