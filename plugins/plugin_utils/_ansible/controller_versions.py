@@ -17,7 +17,6 @@ import shlex
 import sys
 from pathlib import Path
 
-import cryptography
 from ansible import release
 from ansible.errors import AnsibleError
 
@@ -29,6 +28,8 @@ _COLLECTION = Path(__file__).parents[3]
 
 def require_supported_versions() -> None:
     """End the run if Python, ansible-core or cryptography is older than the collection requires."""
+    import cryptography  # not at the top: ansible-test imports each file without it
+
     installed = {
         "Python": platform.python_version(),
         "ansible-core": release.__version__,
