@@ -167,6 +167,10 @@ options:
             description: Absolute path of its certificate in PEM.
             type: path
             required: true
+      former_path:
+        description: A path at which the CSR was before. A CSR that is still there is moved to O(keys[].path).
+        type: path
+        version_added: 3.0.0
       require_receipt:
         description:
           - Whether a nonsigning key must be archived before its CSR is written. The host must have a receipt and, if

@@ -115,9 +115,9 @@ options:
           different identifier is due for renewal.
         type: str
       reuse_key:
-        description: When only the certificate is due, renew it for the same key.
+        description: >-
+          When only the certificate is due, renew it for the same key. By default, that is done for a decryption key.
         type: bool
-        default: false
       split_shared:
         description: Rotate a nonsigning key even if other hosts share it. This host then has its own key.
         type: bool

@@ -32,6 +32,7 @@ class KeyItem(KeyAccess, ContentOptions):
     usage: str | None
     possession: PossessionOption | None
     require_receipt: bool
+    former_path: str | None
     mode: str | None
     owner: str | None
     group: str | None

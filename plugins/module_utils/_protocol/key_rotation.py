@@ -35,7 +35,7 @@ class KeyItem(ExistingKeyItem):
     rotation_dir: str | None
     issuer_id: str | None
     acme: AcmeServerOption | None
-    reuse_key: bool
+    reuse_key: bool | None
     split_shared: bool
     shared_hsm: str | None
     old_keys: str | None

@@ -63,6 +63,7 @@ class _CsrPlan:
         missing_receipt: In check mode, that the key has no receipt yet.
         advice: What the key's store has to say about its new CSR.
         statement: The statement of possession of a key that cannot sign.
+        former: The CSR at ``former_path``. It counts as the existing one, unless there is another.
     """
 
     item: protocol.KeyItem = field(repr=False)
@@ -76,6 +77,7 @@ class _CsrPlan:
     missing_receipt: Message | None = None
     advice: Message | None = None
     statement: Any = field(default=None, repr=False)
+    former: safe_files.ExistingFile | None = field(default=None, repr=False)
 
     @property
     def needs_signing(self) -> bool:
@@ -127,7 +129,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 def _draft_csrs(plans: Sequence[_CsrPlan], request: protocol.DraftRequest) -> protocol.DraftReply | None:
     """Sign the new CSRs and return them, if each is the first of a key file, in which signing changes nothing."""
     to_sign = [plan for plan in plans if plan.needs_signing]
-    if not to_sign or any(plan.key is None or plan.advice for plan in plans):
+    if not to_sign or any(plan.key is None or plan.advice or plan.former for plan in plans):
         return None
     if any(plan.existing or plan.statement or KeyLocation.parse(plan.item["key"]).file is None for plan in to_sign):
         return None
@@ -191,7 +193,7 @@ def _list_unconfirmed_archives(
 
 def _build_result(plans: Sequence[_CsrPlan], written: Mapping[str, bytes]) -> FlowResult[Any, protocol.Row]:
     """Return the module's result. ``written`` has the new CSRs by path, and is empty in check mode."""
-    changes = [plan.needs_signing or plan.needs_attribute_change for plan in plans]
+    changes = [plan.needs_signing or plan.needs_attribute_change or plan.former is not None for plan in plans]
     rows = []
     diff = []
     for plan, changed in zip(plans, changes):
@@ -234,6 +236,9 @@ def _build_plan(item: protocol.KeyItem, state_dir: str, check_mode: bool, stores
 
     parse = statement.read if statement else csr_profiles.read
     existing, existing_content = _read_existing_csr(path, parse)
+    former, former_content = _read_former_csr(item["former_path"], parse)
+    if former and existing is None:
+        existing, existing_content = former, former_content
     if existing_content and key.accepts_csr(existing_content, content):
         content = existing_content
     else:
@@ -253,6 +258,7 @@ def _build_plan(item: protocol.KeyItem, state_dir: str, check_mode: bool, stores
         missing_receipt=missing_receipt,
         advice=advice,
         statement=statement,
+        former=former,
     )
 
 
@@ -297,6 +303,16 @@ def _read_existing_csr(
         ) from error
 
 
+def _read_former_csr(
+    path: str | None, parse: Callable[[bytes], csr_profiles.Content | None]
+) -> tuple[safe_files.ExistingFile | None, csr_profiles.Content | None]:
+    """Return the same for ``former_path``. Anything but a CSR there belongs to the operator, and is left alone."""
+    try:
+        return _read_existing_csr(path, parse) if path else (None, None)
+    except FileError:
+        return None, None
+
+
 def _sign_csrs(plans: Sequence[_CsrPlan]) -> dict[str, bytes]:
     """Sign the new CSRs, and return them by path."""
     return {plan.path: _sign_csr(plan) for plan in plans if plan.needs_signing}
@@ -304,6 +320,7 @@ def _sign_csrs(plans: Sequence[_CsrPlan]) -> dict[str, bytes]:
 
 def _write_csrs(plans: Sequence[_CsrPlan], csrs: Mapping[str, bytes]) -> None:
     """Write the new CSRs, which are given by path, and set the mode and owner of those kept."""
+    plans = [_move_former_csr(plan) for plan in plans]
     to_sign = [plan for plan in plans if plan.needs_signing]
     files = [
         safe_files.NewFile(plan.path, csrs[plan.path], **plan.protection, needs_attributes=True) for plan in to_sign
@@ -318,6 +335,16 @@ def _write_csrs(plans: Sequence[_CsrPlan], csrs: Mapping[str, bytes]) -> None:
     for plan in plans:
         if plan.needs_attribute_change and plan.existing is not None:
             safe_files.set_attributes(plan.existing, plan.mode, plan.item["owner"], plan.item["group"])
+
+
+def _move_former_csr(plan: _CsrPlan) -> _CsrPlan:
+    """Copy the CSR at ``former_path`` to its path unless that has one, remove it, and return the updated plan."""
+    if plan.former is None:
+        return plan
+    if plan.existing is plan.former:
+        safe_files.replace(safe_files.NewFile(plan.path, plan.former.content, **plan.protection))
+    safe_files.remove(plan.former.path)
+    return replace(plan, existing=safe_files.read_existing(plan.path, _MAX_CSR_SIZE))
 
 
 def _sign_csr(plan: _CsrPlan) -> bytes:

@@ -185,6 +185,11 @@ class Declaration:
         return MappingProxyType(request if isinstance(request, Mapping) else {})
 
     @property
+    def former_csr_path(self) -> str | None:
+        """The path from which ``rotation_dir`` moves the CSR of an item that has one, if it does."""
+        return short_form.find_former_csr_path(self.options)
+
+    @property
     def certificate(self) -> str | None:
         """The path of the certificate that the item or its purpose names."""
         path = self.options.get("certificate")

@@ -368,7 +368,13 @@ class DeclaredKey(TypedDict, total=False):
         ),
     ]
     reuse_key: Annotated[
-        bool, Option("Keep the key when only its certificate is due.", ["key_rotation"], "replacement")
+        bool,
+        Option(
+            "Keep the key when only its certificate is due.",
+            ["key_rotation"],
+            "replacement",
+            default="`true` with `purpose: ca`, and for a decryption key that is not in `keyops_exports`",
+        ),
     ]
     old_keys: Annotated[
         str,

@@ -17,7 +17,7 @@ from typing import Any, cast
 
 from ...module_utils._base import algorithms, messages, option_specs
 from ...module_utils._base.errors import OptionError
-from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._base.locations.location import KeyLocation, build_rotation_base
 from ...module_utils._pki.usage.purpose_profiles import PROFILES
 from . import key_schema, typed, typed_values, unknown_names
 from .key_schema import PURPOSES, DeclaredKey
@@ -165,10 +165,25 @@ def _is_present(item: Mapping[str, Any]) -> bool:
     return key_schema.is_present(item.get("state"))
 
 
+def find_former_csr_path(item: Mapping[str, Any]) -> str | None:
+    """Return where an expanded item's CSR would be without ``rotation_dir``, if that option has chosen its path."""
+    next_to_key = _choose_neighbouring_path(item)
+    path = item["request"].get("path")
+    return next_to_key if path != next_to_key and path == _choose_csr_path(item) else None
+
+
 def _choose_csr_path(item: Mapping[str, Any]) -> str | None:
-    """Return the path next to the key's file or, if it has none, next to its certificate. None if it has neither."""
+    """Return the default path of the CSR. A service may load every file in the directory of a combined file."""
     if item.get("path"):
         return str(item["path"])
+    path = _choose_neighbouring_path(item)
+    if path and item.get("rotation_dir") and item.get("certificate") == item.get("key"):
+        return build_rotation_base(path, str(item["rotation_dir"]))
+    return path
+
+
+def _choose_neighbouring_path(item: Mapping[str, Any]) -> str | None:
+    """Return a CSR's path next to the key's file or, if it has none, next to its certificate. None without either."""
     neighbour = KeyLocation.parse(str(item.get("key") or "")).file or str(item.get("certificate") or "")
     if not neighbour:
         return None

@@ -55,7 +55,9 @@ def run(task: ControllerTask[protocol.Options, Vault | None]) -> TaskResult:
     advice = planned_keys.ask_acme_servers(items, rows, criteria.now)
     inspected = []
     for item, row in zip(items, rows):
-        inspected.append(InspectedKey(item, planned_keys.build_options(item), row, advice.get(row["key"], {})))
+        inspected.append(
+            InspectedKey(item, planned_keys.build_options(item, row["usage"]), row, advice.get(row["key"], {}))
+        )
     planned = planned_keys.plan_all(
         inspected,
         criteria,

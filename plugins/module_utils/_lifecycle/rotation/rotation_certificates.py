@@ -29,7 +29,7 @@ from ..._protocol.key_rotation import CertificateVerdict, CurrentCertificate, Ke
 from ..certification import certificate_files, certificate_restore, installed_certificates, uninstalled_certificates
 from ..certification.certificate_files import CertificateFile
 from ..key_access import key_bundles
-from . import rotation_files, switch_files
+from . import key_reuse, rotation_files, switch_files
 
 _SUBJECT_ALT_NAME = "2.5.29.17"
 #: The wait before the next order grows no further.
@@ -205,9 +205,9 @@ def read_successor_issuer_id(item: KeyItem, key_id: str | None, state_dir: str) 
     return note.issuer_id if note else None
 
 
-def has_supplied(item: KeyItem) -> bool:
+def has_supplied(item: KeyItem, usage: str | None) -> bool:
     """Return whether a key that stays and has no issuer has a file at the path of a successor's certificate."""
-    if not (item["reuse_key"] and item["certificate"]) or item["issuer_id"] is not None:
+    if not (key_reuse.is_reused(item["reuse_key"], usage) and item["certificate"]) or item["issuer_id"] is not None:
         return False
     return os.path.exists(get_successor_path(item))
 

@@ -47,7 +47,7 @@ def build_inspection_reply(
     certificates: dict[str, protocol.SuccessorCertificate] = {}
     supplied: dict[str, bool] = {}
     for item, row in zip(task.params["keys"], rows):
-        is_supplied = row["state"] == "current" and rotation_certificates.has_supplied(item)
+        is_supplied = row["state"] == "current" and rotation_certificates.has_supplied(item, row["usage"])
         if is_supplied or (item["certificate"] and row["state"] == "ready"):
             key_id = cast(str, row["key_id"] if is_supplied else row["next_key_id"])  # its state implies that key
             receipt = receipt_files.read_receipt(state_dir, key_id)

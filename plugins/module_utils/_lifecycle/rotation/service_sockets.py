@@ -19,7 +19,9 @@ from dataclasses import dataclass
 from ..._protocol.key_services import Unit
 
 _LISTEN = "0A"
-_LOOPBACK_BY_WILDCARD = {"0.0.0.0": "127.0.0.1", "::": "::1"}  # noqa: S104 - nothing is bound here
+_ANY_IPV4 = "0.0.0.0"  # noqa: S104 - nothing is bound here
+#: The address ::1, as ``/proc/net/if_inet6`` lists it.
+_IPV6_LOOPBACK = "1".zfill(32)
 #: The process has exited, or is another user's; or the kernel lacks IPv6.
 _UNREADABLE = (FileNotFoundError, ProcessLookupError, PermissionError)
 
@@ -46,10 +48,26 @@ def list_endpoints(units: Sequence[Unit]) -> list[Endpoint]:
     foreign = {(address, port) for inode, address, port in listeners if inode not in programs}
     endpoints = set()
     for inode, address, port in listeners:
-        target = _LOOPBACK_BY_WILDCARD.get(address, address)
-        if inode in programs and foreign.isdisjoint({(address, port), (target, port)}):
-            endpoints.add(Endpoint(target, port, programs[inode]))
+        if inode not in programs:
+            continue
+        route = _list_route(address)
+        if foreign.isdisjoint((receiver, port) for receiver in route):
+            endpoints.add(Endpoint(route[0], port, programs[inode]))
     return sorted(endpoints)
+
+
+def _list_route(address: str) -> list[str]:
+    """Return where to connect to a socket with this address, and then the wildcards that get such a connection next.
+
+    Where IPv6 is switched off, a socket on ``::`` still accepts IPv4.
+    """
+    if address == _ANY_IPV4:
+        return ["127.0.0.1", address]
+    if address != "::":
+        return [address]
+    if _IPV6_LOOPBACK in _read("/proc/net/if_inet6").split():
+        return ["::1", address]
+    return ["127.0.0.1", _ANY_IPV4, address]
 
 
 def _list_processes(units: Sequence[Unit]) -> set[int]:

@@ -181,7 +181,7 @@ def check_option_names(item: Mapping[str, Any]) -> None:
         raise OptionError(f"{item['path']}: key is missing; {option_hints.PATH_HINT}")
     if "key" not in item:
         raise OptionError("an item has no option key; set it to the path of the key file, or to a PKCS#11 URI")
-    _refuse_unknown_options(item, set(request), set(get_suboptions("csr")), "request: ")
+    _refuse_unknown_options(item, set(request), get_suboptions("csr").keys() - {"former_path"}, "request: ")
     verify = item.get("verify")
     if isinstance(verify, Mapping):
         _refuse_unknown_options(item, set(verify), set(get_suboptions("key_services")["verify"]["options"]), "verify: ")
@@ -328,6 +328,8 @@ def _derive_csr_options(item: Declaration, issuer: Mapping[str, Any] | None) -> 
     if not item.request.get("path"):
         raise OptionError(f"{item.key}: request: path is missing; set it, or the key's option certificate")
     request = issuers.adapt_request(item, issuer)
+    if former_path := item.former_csr_path:
+        request["former_path"] = former_path
     if item.declines_archive and item.usage not in SIGNING:
         request.setdefault("require_receipt", False)
     return request

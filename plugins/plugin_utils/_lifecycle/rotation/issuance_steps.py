@@ -399,6 +399,11 @@ def _plan_renewal(plan: KeyPlan, options: KeyOptions) -> KeyPlan:
     if options.next_certificate:
         text = f"save a new certificate of this key as {options.next_certificate} and run again"
     remedy = offer(text, "certify", key=options.key)
+    only_expires = all(reason.check in (Check.EXPIRY, Check.CHAIN_EXPIRY) for reason in plan.reasons)
+    if only_expires and not (plan.is_overdue or plan.is_urgent):
+        cause = f"{options.key} is due for renewal, and lacks request or issuer: {plan.describe_reasons()}"
+        advice = Message("renewal-is-due", cause, "Set both, or " + remedy, place=options.key)
+        return replace(plan, state="renew", messages=(advice,))
     problem = OptionError(
         f"{options.key} must be renewed, but lacks request or issuer in keyops_keys", "Set both, or " + remedy
     )

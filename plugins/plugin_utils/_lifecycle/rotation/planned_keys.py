@@ -18,7 +18,7 @@ from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation, build_successor_name
 from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import Remedy
-from ....module_utils._lifecycle.rotation import rotation_files
+from ....module_utils._lifecycle.rotation import key_reuse, rotation_files
 from ....module_utils._pki.ca import ca_replies
 from ....module_utils._pki.ca.ca_records import Records
 from ....module_utils._pki.discovery import describe
@@ -197,10 +197,11 @@ def read_lineage(row: CheckedRow) -> list[str]:
     return ca_lineages.build([leaf.ca_id, *(link.ca_id for link in leaf.chain)])
 
 
-def build_options(item: KeyItem) -> KeyOptions:
+def build_options(item: KeyItem, usage: str | None) -> KeyOptions:
     """Return the options of a key to rotate that affect its plan. An issuer's identity implies a CSR."""
+    is_reused = key_reuse.is_reused(item["reuse_key"], usage)
     next_certificate = None
-    if item["certificate"] and item["reuse_key"]:
+    if item["certificate"] and is_reused:
         next_certificate = build_successor_name(rotation_files.build_base_path(item, "certificate"))
     return KeyOptions(
         key=item["key"],
@@ -208,7 +209,7 @@ def build_options(item: KeyItem) -> KeyOptions:
         certificate=item["certificate"],
         can_certify=item["issuer_id"] is not None,
         issuer_id=item["issuer_id"],
-        reuse_key=item["reuse_key"],
+        reuse_key=is_reused,
         split_shared=item["split_shared"],
         next_certificate=next_certificate,
     )

@@ -84,6 +84,9 @@ class RotationItems:
         rotated: list[key_rotation.KeyItem] = self._convert(keys, "key_rotation")
         served: list[key_services.KeyItem] = self._convert(keys, "key_services")
         self.rotated = {item["key"]: item for item in rotated}
+        for export in params["exports"]:  # a person gets a new certificate only in the delivery of a new key
+            if export["key"] in self.rotated and self.rotated[export["key"]]["reuse_key"] is None:
+                self.rotated[export["key"]]["reuse_key"] = False
         self.served = {item["key"]: item for item in served}
         if len(self.rotated) != len(rotated):
             raise OptionError("keyops_keys: two items name the same key", offer("name it once", "correct"))

@@ -210,7 +210,7 @@ class RotationState:
         item = self.items.rotated[key]
         row = self.inspections.rows[key]
         options = replace(
-            planned_keys.build_options(item),
+            planned_keys.build_options(item, row["usage"]),
             can_certify=self.items.can_renew(key),
             issuer_not_after=self.issuers.not_after.get(key),
             replaces_placeholder=self.items.has_purpose(key),

@@ -12,8 +12,9 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "renewal-is-due",
         Kind.ADVICE,
-        "A key is due but not overdue, and the operator has chosen a playbook that renews nothing",
-        "Run `apply`, and schedule it",
+        "A key is due but not overdue, and this run does not renew it: the playbook renews nothing, the key has no "
+        "issuer, or an order after an edit of the issuer has failed",
+        "Do what the message names, and schedule `apply`",
     ),
     Entry(
         "renewal-overdue",

@@ -20,6 +20,7 @@ from ....module_utils._base.formats import periods
 from ....module_utils._base.fs import safe_files
 from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._lifecycle.generation import key_file_warnings
+from ....module_utils._lifecycle.rotation import key_reuse
 from ....module_utils._pki.ca.authority import CertificateAuthority
 from ....module_utils._pki.ca.ca_records import Records
 from ....module_utils._pki.usage.usages import NONSIGNING
@@ -135,7 +136,7 @@ class Planner:
         if not _is_rotatable(key):
             return _explain_manual_renewal(usage)
 
-        options = self._build_options(key)
+        options = self._build_options(key, usage)
         if options.certificate is None:
             return _explain_manual_renewal(usage)
 
@@ -152,7 +153,7 @@ class Planner:
 
         if self._vault and key.key_id in self._vault.departed:
             return _explain_departure(key)
-        options = self._build_options(key)
+        options = self._build_options(key, usage)
         key_options = replace(options, certificate=None, can_certify=False)  # so that only the key's own reasons count
         criteria = self.get_criteria(key.host)
         remedy = _explain_plan(self._plan(key, usage, key_options, None, criteria), options)
@@ -187,15 +188,16 @@ class Planner:
         has_issuer = key.declared.choose_issuer(self._get_settings(key.host).has_issuer)
         return bool(has_issuer) and bool(key.declared.request.get("path"))
 
-    def _build_options(self, key: ObservedKey) -> KeyOptions:
+    def _build_options(self, key: ObservedKey, usage: str | None) -> KeyOptions:
         can_certify = self._can_certify(key)
+        reuse_key = key.declared.options.get("reuse_key")
         return KeyOptions(
             key=key.path,
             algorithm=key.declared.algorithm,
             certificate=self.get_certificate_path(key),
             can_certify=can_certify,
             issuer_not_after=self._find_issuer_expiry(key) if can_certify else None,
-            reuse_key=_is_enabled(key.declared.options.get("reuse_key")),
+            reuse_key=key_reuse.is_reused(None if reuse_key is None else _is_enabled(reuse_key), usage),
             split_shared=_is_enabled(key.declared.options.get("split_shared")),
         )
 
