@@ -74,6 +74,19 @@ options:
           An arbitrary identifier of the issuer. The module warns if the existing certificate was installed with a
           different identifier.
         type: str
+      keep_ca:
+        description:
+          - Replace another tool's certificate only with one from the same CA, or if both are publicly trusted.
+          - The roles set this for the keys whose issuer is C(keyops_issuer).
+        type: bool
+        default: false
+        version_added: 3.0.0
+      terms:
+        description: >-
+          The issuer's settings that shape the certificate. The host records them, so that the role
+          P(keyops.lifecycle.apply#role) renews the certificate after an edit of them.
+        type: dict
+        version_added: 3.0.0
       days:
         description: The requested validity period in days. The module warns if a new certificate's is shorter.
         type: int

@@ -114,6 +114,13 @@ options:
           Identifier of the issuer, as in M(keyops.lifecycle.key_certificate). A certificate that was installed with a
           different identifier is due for renewal.
         type: str
+      keep_ca:
+        description:
+          - Replace another tool's certificate only with one from the same CA, or if both are publicly trusted.
+          - The roles set this for the keys whose issuer is C(keyops_issuer).
+        type: bool
+        default: false
+        version_added: 3.0.0
       reuse_key:
         description: >-
           When only the certificate is due, renew it for the same key. By default, that is done for a decryption key.

@@ -16,6 +16,7 @@ description:
     M(keyops.lifecycle.private_key_info) to C(HOST.yml), in the form of a C(host_vars) file.
   - Keys that cannot be adopted are commented out. Text from the host is never evaluated as a template.
   - If a rotation could not keep a key's access, format or links, the task warns, and the item gets a comment.
+  - An item gets C(issuer=false) unless the host's C(keyops_issuer) may replace its certificate.
   - An edited file is never replaced. If the proposal has changed since it was written, the new one goes to
     C(HOST.yml.new), with a warning.
   - If the search was incomplete, the task fails and writes nothing.
@@ -70,6 +71,12 @@ not_adopted:
   returned: success
   type: list
   elements: str
+to_review:
+  description: For each proposed item that needs an addition, its path and what it lacks.
+  returned: success
+  type: list
+  elements: str
+  version_added: 3.0.0
 not_looked_at:
   description: What the search skipped or could not read, one sentence each.
   returned: success

@@ -912,6 +912,11 @@ proposals:
       description: V(java_default) for a keystore with Java's default password, V(passphrase) for any other, or V(null).
       type: str
       returned: always
+    chain:
+      description: The certificate that an issuer would renew and its chain, in PEM; empty if there is none.
+      type: str
+      returned: always
+      version_added: 3.0.0
 fips_mode:
   description:
     - Whether the library C(cryptography) that the modules use on this host is in FIPS mode.

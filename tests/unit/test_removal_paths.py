@@ -124,7 +124,7 @@ SAFE = {
     },
     "module_utils/_base/fs/posix_files.py": {"remove": PRIMITIVE, "replace_all": PRIMITIVE},
     "module_utils/_base/fs/safe_files.py": {"remove": PRIMITIVE, "replace_all": PRIMITIVE},
-    "module_utils/_tasks/csr.py": {"_write_csrs": NO_KEY},
+    "module_utils/_tasks/csr.py": {"_write_csrs": NO_KEY, "_move_former_csr": NO_KEY},
     "module_utils/_lifecycle/certification/held_requests.py": {"remove": STATE, "store": STATE},
     "module_utils/_lifecycle/certification/installed_certificates.py": {"store": STATE},
     "module_utils/_stores/tokens/stored_csrs.py": {"StoredCsrs.remove": STATE, "StoredCsrs.store": STATE},

@@ -12,6 +12,7 @@ from .batch import BatchReply, BatchRequest
 from .common import ErrorRow, PolicyOptions, StateDirOptions
 from .disk_keys import DiskOptions
 from .key_certificate import WriteRow
+from .key_rotation import OrderNote
 from .key_rotation_info import CriteriaOptions
 from .step import Step
 
@@ -134,3 +135,5 @@ CERTIFICATES: Step[dict[str, str], dict[str, str], None] = Step("certificates", 
 #: Both take one key.
 INSTALL_SUPPLIED: Step[SuppliedRequest, None, WriteRow] = Step("install_supplied", _MODULE)
 REMOVE_SUPPLIED: Step[SuppliedRequest, None, None] = Step("remove_supplied", _MODULE)
+#: The request has the notes by the SHA-256 fingerprints of their certificates.
+NOTE_ORDERS: Step[dict[str, OrderNote], None, None] = Step("note_orders", _MODULE)

@@ -32,7 +32,9 @@ class KeyItem(SignerRequestOptions):
     issued: str | None
     issued_by: str | None
     issuer_id: str | None
+    keep_ca: bool
     days: int | None
+    terms: dict[str, str] | None
     renew: bool
     renew_days: int
     replace_placeholder: bool

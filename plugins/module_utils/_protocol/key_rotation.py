@@ -34,6 +34,7 @@ class KeyItem(ExistingKeyItem):
     certificate_on_token: bool
     rotation_dir: str | None
     issuer_id: str | None
+    keep_ca: bool
     acme: AcmeServerOption | None
     reuse_key: bool | None
     split_shared: bool
@@ -78,6 +79,18 @@ class PredecessorRow(TypedDict):
     modified: str
 
 
+class OrderNote(TypedDict):
+    """With which settings of its issuer a certificate was ordered."""
+
+    terms: dict[str, str]
+    #: Those of the last order that was to replace it and has failed; empty if none has.
+    failed_terms: dict[str, str]
+    #: When that has failed, on the controller's clock.
+    failed: str
+    #: How many orders with these terms have failed in a row.
+    failure_count: int
+
+
 class CurrentCertificate(TypedDict):
     """The certificate in use; a member is None if it is unknown."""
 
@@ -89,6 +102,9 @@ class CurrentCertificate(TypedDict):
     issuer_id: str | None
     #: The digest of what its CSR requested, if this collection has obtained it.
     asked: str | None
+    order: OrderNote | None
+    #: This collection has installed it in place of another certificate.
+    has_replaced: bool
     #: Its DER in hexadecimal.
     leaf: str | None
     #: The key of the file's first certificate, if none is for this key.

@@ -285,6 +285,7 @@ class _ProposedItemOptional(CertificatePaths, total=False):
     owner: str
     group: str
     rotation_dir: str
+    certificates: list[str]
     issuer: bool
     request: ProposedRequest
 
@@ -303,6 +304,7 @@ class ProposalRow(TypedDict):
     notes: list[str]
     warnings: list[str]
     protection: str | None
+    chain: str
 
 
 class Volumes(TypedDict):

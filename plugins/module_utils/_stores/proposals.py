@@ -24,12 +24,14 @@ from .._base import algorithms
 from .._base.errors import AlgorithmError, ArchiveRefusal, KeyopsError, KeyUnreadable, OptionError, WrongPassphrase
 from .._base.formats.names import join_first
 from .._base.messages import Message
+from .._lifecycle.certification import kept_chains
 from .._lifecycle.generation import key_file_warnings
 from .._lifecycle.inspection import host_search, proposed_usage
 from .._lifecycle.key_access import key_bundles, key_files
 from .._pki.discovery import certificate_choice, file_contents, key_managers
 from .._pki.discovery.certificate_choice import CertificateFile
 from .._pki.discovery.search import Inventory, LocatedCertificate, LocatedKey
+from .._pki.keys import pem
 from .._pki.usage import eligibility, untrusted_files
 from .._pki.usage.key_evidence import Evidence
 from .._protocol import key_rotation
@@ -88,6 +90,8 @@ class _Proposal:
     warnings: list[str] = field(default_factory=list)
     #: ``java_default``, ``passphrase`` for any other password, or None.
     protection: str | None = None
+    #: The certificate that the item would renew, and its chain, in PEM.
+    chain: str = ""
 
 
 def propose(
@@ -152,6 +156,7 @@ def _build_row(proposal: _Proposal) -> ProposalRow:
         notes=proposal.notes,
         warnings=proposal.warnings,
         protection=proposal.protection,
+        chain=proposal.chain,
     )
 
 
@@ -462,8 +467,21 @@ def _add_usage(proposal: _Proposal, evidence: Evidence, chosen: CertificateFile 
         else:
             proposal.notes.append("apply archives this key, which requires keyops_vault and keyops_recovery_groups")
 
-    if chosen is not None:
+    if chosen is not None and usage in algorithms.NONSIGNING and kept_chains.has_expired(chosen.leaf.der):
+        _leave_for_archiving(proposal, chosen)
+    elif chosen is not None:
         _add_csr_options(proposal, evidence, chosen)
+
+
+def _leave_for_archiving(proposal: _Proposal, chosen: CertificateFile) -> None:
+    """Keep an old decryption key's certificate only as the evidence of its usage, so that nothing is ever due."""
+    item = proposal.item
+    item.pop("certificate", None)
+    item.pop("leaf", None)
+    item.pop("chain", None)
+    item.pop("fullchain", None)
+    item["certificates"] = [chosen.path]
+    proposal.notes.append("its certificate has expired, so the key is only archived, and gets no successor")
 
 
 def _add_csr_options(proposal: _Proposal, evidence: Evidence, chosen: CertificateFile) -> None:
@@ -483,7 +501,9 @@ def _add_csr_options(proposal: _Proposal, evidence: Evidence, chosen: Certificat
     if not chosen.is_valid or item["usage"] == "certificate_signing":
         item["issuer"] = False
         reason = "a CA certificate" if chosen.is_valid else "expired or not yet valid"
-        proposal.notes.append(f"the certificate is {reason}; remove issuer: false to let keyops_issuer replace it")
+        proposal.notes.append(f"the certificate is {reason}; to have it replaced, name a CA in issuer")
+    else:
+        proposal.chain = b"".join(pem.write("CERTIFICATE", der) for der in (chosen.leaf.der, *chosen.chain)).decode()
 
     directory, name = os.path.split(item["key"])
     is_combined_pem = chosen.path == item["key"] and evidence.facts.container != "pkcs12"

@@ -218,6 +218,7 @@ def _load_flow(step: BatchStep) -> _Flow:
         flows: dict[str | None, _Flow] = {
             protocol.INSTALL_SUPPLIED.name: _install_supplied,
             protocol.REMOVE_SUPPLIED.name: _remove_supplied,
+            protocol.NOTE_ORDERS.name: _note_orders,
         }
         return flows.get(step["step"], _read_other_certificates)
     if module == "private_key":
@@ -252,6 +253,16 @@ def _read_other_certificates(task: HostTask[Any]) -> FlowResult[dict[str, str], 
         if os.path.lexists(KeyLocation.parse(key).file or certificate):
             existing[key] = certificate
     return FlowResult(False, [], relay=_read_certificates(existing, {}))
+
+
+def _note_orders(task: HostTask[Any]) -> FlowResult[None, None]:
+    """Store the notes of the orders of installed certificates. No key or certificate changes."""
+    from .._lifecycle.certification import installed_certificates, order_notes
+
+    state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
+    notes = task.read_relay(protocol.NOTE_ORDERS)
+    installed_certificates.store([order_notes.build_file(state_dir, digest, note) for digest, note in notes.items()])
+    return FlowResult(False, [])
 
 
 def _install_supplied(task: HostTask[Any]) -> FlowResult[None, WriteRow]:

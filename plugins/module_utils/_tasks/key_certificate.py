@@ -30,7 +30,7 @@ from dataclasses import dataclass, field, replace
 
 from .._base import messages, receipt_files, remedies
 from .._base.errors import CertificateRefused, FileError, KeyopsError, KeyUnreadable, OptionError, TokenMissing
-from .._base.formats import clocks, times
+from .._base.formats import canonical, clocks, times
 from .._base.fs import safe_directories, safe_files
 from .._base.fs.safe_directories import explain_error
 from .._base.host_task import AnyFlowResult, FlowResult, HostTask
@@ -44,6 +44,7 @@ from .._lifecycle.certification import (
     held_requests,
     installed_certificates,
     new_directories,
+    order_notes,
     own_files,
     refused_certificates,
     uninstalled_certificates,
@@ -491,7 +492,12 @@ def _plan_installation(new: protocol.NewCertificate, item: protocol.KeyItem, sta
     backups = installed_certificates.build_backup_files(state_dir, old)
     backup_path = backups[0].path if backups else ""
     note = installed_certificates.InstallationNote(new["asked"], item["issuer_id"] or "", backup_path)
-    note_file = installed_certificates.build_note_file(state_dir, new_ders[0], note)
+    state_files = [*backups, installed_certificates.build_note_file(state_dir, new_ders[0], note)]
+    terms = item.get("terms")  # the item of a supplied certificate is that of key_rotation
+    if terms and order_notes.read(state_dir, new_ders[0]) is None:  # one that is tried again keeps its own
+        state_files.append(
+            order_notes.build_file(state_dir, canonical.hash_bytes(new_ders[0]), order_notes.start(terms))
+        )
     former_ca_name = None
     if old and chain[0].is_authority and not path.endswith(SUCCESSOR_SUFFIX):
         # Not at the top: few certificates are a CA's.
@@ -499,7 +505,7 @@ def _plan_installation(new: protocol.NewCertificate, item: protocol.KeyItem, sta
 
         former_ca_name = ca_history.plan_former_name(path, old.certificates, chain[0])
     now = times.parse(new["now"])
-    return _Installation(new_ders[0], new_file, existing, [*backups, note_file], backup_path, former_ca_name, now)
+    return _Installation(new_ders[0], new_file, existing, state_files, backup_path, former_ca_name, now)
 
 
 def _require_no_clock_conflict(path: str, new: CertificateFacts, installed: CertificateFacts) -> None:

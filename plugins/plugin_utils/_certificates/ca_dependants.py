@@ -17,9 +17,9 @@ class Dependant(TypedDict):
 
     #: The CA's name in ca_lineages.py.
     ca: str
-    #: That of the key's certificate; empty unless this issuer has provided it.
+    #: That of the key's certificate; empty unless this issuer has provided it, or may have done so.
     lineage: list[str]
-    #: The ID of that certificate's issuer name, under the same condition.
+    #: The ID of that certificate's issuer name, if this issuer has provided it.
     issuer_name: str
     #: The pass in which the CAs above the key are settled: the number of its intermediates, and at least 1.
     level: int

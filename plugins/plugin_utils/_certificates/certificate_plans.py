@@ -32,7 +32,6 @@ from . import (
     client_limits,
     constrained_common_names,
     due_dates,
-    foreign_certificates,
     issued,
     replacements,
     requested_extensions,
@@ -47,7 +46,7 @@ from .current_certificates import (
 )
 from .issued import IssuedCertificate
 from .issuer_kinds import registry
-from .issuer_kinds.issuer import IssuerContext, Order
+from .issuer_kinds.issuer import Order
 from .issuing import IssuerReply
 
 _NO_CERTIFICATE = CertificateSummary(
@@ -176,7 +175,6 @@ def build_plan(
     check_mode: bool,
     presume_requests: bool,
     predicted: PredictedKey | None = None,
-    for_missing_names: IssuerContext | None = None,
 ) -> CertificatePlan:
     """Decide whether a key keeps its current certificate or needs a new one, before any CA is called.
 
@@ -185,7 +183,6 @@ def build_plan(
         inspection: The CSR and the certificate files that the host has reported for the key.
         presume_requests: In check mode, assume that a real run would have rewritten a CSR that differs from ``item``.
         predicted: In check mode, the key for which a real run would have written a new CSR.
-        for_missing_names: If another tool's certificate must have the item's names, how to ask who has issued it.
 
     Raises:
         OptionError, FileMissing: The CSR is missing, or differs from the item.
@@ -202,7 +199,7 @@ def build_plan(
     current, problem = evaluate_current_certificate(csr, inspection, item)
     advice: tuple[Message, ...] = ()
     if csr and current and not problem:
-        problem, advice = _evaluate_valid_certificate(item, inspection, csr, current, for_missing_names)
+        advice = (*list_advice(item, inspection, csr, current), *_check_granted_content(item, inspection, csr, current))
     plan = CertificatePlan(item, inspection, csr, current, problem, advice=advice)
     if not problem:
         return plan
@@ -219,21 +216,6 @@ def build_plan(
         refusal = CertificateRefused(describe.escape_for_display(refusal_note["problem"]))
         return replace(plan, refusal=refusal, refusal_note=refusal_note)
     return plan
-
-
-def _evaluate_valid_certificate(
-    item: KeyItem, inspection: InspectionRow, csr: HostCsr, current: IssuedCertificate, context: IssuerContext | None
-) -> tuple[str, tuple[Message, ...]]:
-    """Return the reason to replace a certificate that lacks names or purposes, or else "" and its messages."""
-    advice = (*list_advice(item, inspection, csr, current), *_check_granted_content(item, inspection, csr, current))
-    missing = foreign_certificates.list_missing(item, inspection, csr, current)
-    if context is None or not missing:
-        return "", advice
-    obstacle = foreign_certificates.find_obstacle(item, csr, current, context)
-    if not obstacle:
-        return f"the current certificate lacks {', '.join(missing)}", ()
-    others = [message for message in advice if message.id != "foreign-certificate-differs"]
-    return "", (*others, foreign_certificates.explain_kept(item, csr.content.key_id, missing, obstacle))
 
 
 def _check_granted_content(

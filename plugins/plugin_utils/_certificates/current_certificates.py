@@ -24,14 +24,14 @@ from ...module_utils._base.formats import canonical, clocks, times
 from ...module_utils._base.messages import Message
 from ...module_utils._base.playbook_names import APPLY
 from ...module_utils._base.remedies import Remedy, offer
+from ...module_utils._lifecycle.rotation import rotation_files
 from ...module_utils._pki.discovery import describe
 from ...module_utils._pki.keys import certificate_parts, identity, post_quantum
 from ...module_utils._pki.keys.usage_attribute import CONFLICT, classify_bits
-from ...module_utils._pki.usage import ca_limits, csr_profiles, unsigned_csr, usages
+from ...module_utils._pki.usage import ca_limits, csr_profiles, unsigned_csr
 from ...module_utils._protocol.csr_content import ContentOptions, SignerRequestOptions
 from ...module_utils._protocol.key_certificate import InspectionRow, KeyItem
-from .._state.ledger.commands import format_rotation_option
-from . import issued, placeholders, server_names
+from . import foreign_certificates, issued, placeholders, server_names
 from .issued import IssuedCertificate
 from .issuer_kinds import registry
 from .issuer_kinds.issuer import SubjectKey
@@ -217,7 +217,7 @@ def evaluate_current_certificate(
     # modification times of the files then show that the CSR may have changed.
     lacks_note = not (inspection["asked"] or inspection["foreign_key"])
     may_be_outdated = lacks_note and inspection["newer"] and not _find_parsing_problem(current)
-    if may_be_outdated and all(_list_differences(current, other) for other in equivalent_csrs):
+    if may_be_outdated and all(_differs(current, other) for other in equivalent_csrs):
         return current, "the requested names or purposes have changed since the current certificate was issued"
 
     if item["renew"]:
@@ -310,25 +310,15 @@ def _require_leaf_first(current: IssuedCertificate, key_id: str) -> None:
         )
 
 
-def _list_differences(current: IssuedCertificate, csr: HostCsr) -> list[str]:
-    """Describe how a certificate's subject, alternative names and extended key usages differ from the CSR."""
-    subject, alternative_names = current.names
+def _differs(current: IssuedCertificate, csr: HostCsr) -> bool:
+    """Return whether a certificate has another subject or other names than the CSR, or lacks one of its purposes."""
+    _subject, alternative_names = current.names
     requested = csr.content
-
-    lacking = sorted(set(requested.alt_names) - set(alternative_names))
-    if current.facts.extended_key_usage:  # without the extension, it allows every purpose
-        for oid in sorted(set(requested.purposes) - set(current.facts.extended_key_usage)):
-            lacking.append(usages.format_extended_key_usage(oid))
-    surplus = sorted(set(alternative_names) - set(requested.alt_names))
-
-    differences = []
-    if not issued.has_requested_subject(current, requested.subject):
-        differences.append(f"has the subject {subject}")
-    if lacking:
-        differences.append(f"lacks {', '.join(lacking)}")
-    if surplus:
-        differences.append(f"also has {', '.join(surplus)}, which its successor would lack")
-    return differences
+    purposes = current.facts.extended_key_usage  # without the extension, it allows every purpose
+    if purposes and not set(requested.purposes).issubset(purposes):
+        return True
+    has_same_names = set(alternative_names) == set(requested.alt_names)
+    return not (has_same_names and issued.has_requested_subject(current, requested.subject))
 
 
 def list_advice(
@@ -336,13 +326,12 @@ def list_advice(
 ) -> Iterator[Message]:
     """Yield messages about a key's current certificate, which is kept although it differs from the inventory.
 
-    They concern a certificate that the library cannot parse; one that another tool installed, if its names or extended
-    key usages differ from the CSR; a placeholder; and one from another CA than the configured one.
+    They concern a CA's limits; a certificate that another tool installed, if it lacks names or extended key usages; a
+    placeholder; and a certificate from another CA than the configured one.
     """
     path = item["certificate"]
     key_id = csr.content.key_id
     place = item["key"] or path
-    command = f"run {APPLY.playbook} with {format_rotation_option(key_id)}"
     unmet_limits = ca_limits.list_unmet(item, current.facts.der)
     if unmet_limits:
         cause = f"{path}: it lacks the declared {' and '.join(unmet_limits)}"
@@ -352,21 +341,12 @@ def list_advice(
             remedy = offer("Install a certificate with these limits from its issuer, or correct the item", "correct")
             yield Message("ca-lacks-limits", cause, remedy, place, key_id)
 
-    parsing_problem = _find_parsing_problem(current)
-    if parsing_problem:
-        cause = f"{path}: it is kept, but not compared with request, because {parsing_problem}"
-        remedy = "To replace it and its key, " + offer(command, "replace_key", key_id=key_id)
-        remedy += f". To leave it to another tool, set issuer: false and certificate: {path} in its item"
-        yield Message("uncompared-certificate", cause, remedy, place, key_id)
-    elif inspection["foreign_key"]:
-        differences = _list_differences(current, csr)
-        if all(_list_differences(current, other) for other in _list_equivalent_csrs(csr, item, item["issuer_id"])):
-            cause = (
-                f"{path}: another tool installed this certificate, so it is kept, although it "
-                f"{describe.escape_for_display('; '.join(differences))}"
-            )
-            remedy = "Correct request, or replace it and its key now: " + offer(command, "replace_key", key_id=key_id)
-            yield Message("foreign-certificate-differs", cause, remedy, place, key_id)
+    if not inspection["asked"] and not rotation_files.is_successor_name(path):
+        missing = foreign_certificates.list_missing(csr.content, bool(item["subject_alt_name"]), current)
+        if missing:
+            lacking = describe.escape_for_display(", ".join(missing))
+            cause = f"{path}: another tool installed this certificate, so it is kept, although it lacks {lacking}"
+            yield Message("renewal-is-due", cause, Remedy(f"Run {APPLY.playbook}"), place, key_id)
 
     current_issuer = inspection["issuer_id"]
     if current_issuer and item["issuer_id"] and current_issuer != item["issuer_id"]:

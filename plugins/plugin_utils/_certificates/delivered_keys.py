@@ -19,7 +19,7 @@ from .._state.ledger.entries.entry_issuers import EntryIssuer
 from .._state.ledger.people import People
 from .._state.ledger.person import DeliveredKey, Delivery, Person
 from .._state.vault.contract import Vault
-from .key_facts import InstalledCertificate, KeyFacts, KeyOptions
+from .key_facts import ChangedTerms, InstalledCertificate, KeyFacts, KeyOptions
 
 
 @dataclass(frozen=True)
@@ -41,11 +41,14 @@ class DeliveredFacts:
     def describe(self, people: People, delivery: Delivery, key: DeliveredKey) -> KeyFacts:
         """Return the facts of a key in a delivery."""
         actual_issuer, wanted_issuer = self._identify_issuers(delivery, key)
+        edited = self.issuers.get(key.entry, EntryIssuer()).edited
+        changed_terms = tuple(name for name, time in edited.items() if delivery.created < time)
         certificate = InstalledCertificate(
             times.parse(key.not_before),
             times.parse(key.not_after),
             issuer_id=actual_issuer,
             revocation=RevocationCause.OWN if key.key_id in people.revoked else None,
+            changed_terms=ChangedTerms(changed_terms) if changed_terms else None,
         )
         return KeyFacts(
             KeyOptions(key.entry, issuer_id=wanted_issuer, issuer_not_after=self.issuer_expiries.get(key.entry)),

@@ -24,7 +24,7 @@ from ...module_utils._base.remedies import Remedy, offer
 from .._state.ledger.archive_defects import ArchiveDefect
 from .._state.ledger.certificate_standing import RevocationCause
 from .._state.ledger.commands import format_option, format_renewal_options, format_rotation_option
-from . import due_dates, placeholders
+from . import due_dates, placeholders, reorders
 from .ca_lineages import CaChange
 from .key_facts import Criteria, InstalledCertificate, KeyFacts, KeyOptions
 
@@ -52,8 +52,10 @@ class ForPerson(enum.Enum):
     UNUSABLE = enum.auto()
     #: The key is replaced, unless that would not help.
     DUE = enum.auto()
-    #: The key is replaced only if it fails all such checks: its issuer has changed, and the operator has selected it.
+    #: The key's issuer has changed. The key is replaced only if it is also selected.
     MOVE_TO_ISSUER = enum.auto()
+    #: The operator has selected the key. That alone replaces none.
+    SELECTED = enum.auto()
     #: The check causes no delivery.
     KEPT = enum.auto()
 
@@ -66,7 +68,7 @@ class Check(enum.Enum):
     """
 
     NAMED = (1, ForHost.OUTDATED, ForPerson.KEPT)
-    GENERATED_BEFORE = (2, ForHost.OUTDATED, ForPerson.MOVE_TO_ISSUER)
+    GENERATED_BEFORE = (2, ForHost.OUTDATED, ForPerson.SELECTED)
     ALGORITHM = (3, ForHost.OUTDATED, ForPerson.KEPT)
     USAGE_PERIOD = (4, ForHost.OUTDATED, ForPerson.KEPT)
     BANNED = (5, ForHost.EXPOSED, ForPerson.UNUSABLE)
@@ -85,6 +87,8 @@ class Check(enum.Enum):
     ISSUER_CHANGED = (18, ForHost.CERTIFICATE_DUE, ForPerson.MOVE_TO_ISSUER)
     PLACEHOLDER = (19, ForHost.CERTIFICATE_DUE, ForPerson.KEPT)
     INSTALLED_BEFORE = (20, ForHost.CERTIFICATE_DUE, ForPerson.KEPT)
+    NAMES_MISSING = (21, ForHost.CERTIFICATE_DUE, ForPerson.KEPT)
+    TERMS_CHANGED = (22, ForHost.CERTIFICATE_DUE, ForPerson.MOVE_TO_ISSUER)
 
     def __init__(self, _number: int, for_host: ForHost, for_person: ForPerson) -> None:
         self.for_host = for_host
@@ -96,7 +100,7 @@ EXPOSED = frozenset(check for check in Check if check.for_host is ForHost.EXPOSE
 UNRECOVERABLE = frozenset(check for check in Check if check.for_host is ForHost.UNRECOVERABLE)
 OF_CERTIFICATE = frozenset(check for check in Check if check.for_host is ForHost.CERTIFICATE_DUE)
 #: These alone replace no key, even without ``reuse_key``.
-KEEPING_KEY = frozenset([Check.ROLLED_BACK, Check.INSTALLED_BEFORE])
+KEEPING_KEY = frozenset([Check.ROLLED_BACK, Check.INSTALLED_BEFORE, Check.NAMES_MISSING, Check.TERMS_CHANGED])
 
 
 @dataclass(frozen=True)
@@ -127,6 +131,8 @@ def find(key: KeyFacts, criteria: Criteria) -> list[Reason]:
     elif key.options.can_certify:
         reasons.append(Reason(Check.UNCERTIFIED, "it has no certificate"))
     reasons += _check_installation(key, criteria)
+    if key.certificate:
+        reasons += _check_edits(key, key.certificate, criteria)
     return reasons
 
 
@@ -227,6 +233,23 @@ def _check_installation(key: KeyFacts, criteria: Criteria) -> Iterator[Reason]:
     elif options.is_selected and not options.certificate:
         futility = "Its item has no certificate. To replace the key, set keyops_rotate_before instead"
         yield Reason(Check.INSTALLED_BEFORE, "keyops_renew_before does not apply to it", futility=futility)
+
+
+def _check_edits(key: KeyFacts, certificate: InstalledCertificate, criteria: Criteria) -> Iterator[Reason]:
+    """Yield the reasons for which the certificate is not what its item and its issuer's settings ask for."""
+    if certificate.foreign and certificate.foreign.missing:
+        lacking = escape_controls(", ".join(certificate.foreign.missing))
+        yield Reason(Check.NAMES_MISSING, f"its certificate lacks {lacking}")
+
+    terms = certificate.changed_terms
+    if terms is None or key.options.is_ca or key.usage == "certificate_signing":
+        return
+    reason = Reason(Check.TERMS_CHANGED, f"its issuer has another {' and '.join(terms.names)} than at its order")
+    if terms.failed and not reorders.is_due(terms.failed, terms.failure_count, criteria.now, None):
+        futility = f"An order failed at {times.format_time(terms.failed)}, and is repeated after 1, 2 and 4 days"
+        remedy = Remedy(f"To order now, run {APPLY.name} with {format_renewal_options(key.options.key)}")
+        reason = replace(reason, futility=futility, remedy=remedy)
+    yield reason
 
 
 def _keep_root(reason: Reason) -> Reason:

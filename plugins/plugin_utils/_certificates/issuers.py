@@ -108,8 +108,11 @@ def group_by_issuer(keys: Iterable[Declaration], default: object) -> list[Issuer
     for group in groups:
         group_issuer = registry.load({group["kind"]: group["settings"]})
         issuer_id = group_issuer.identify()
+        terms = group_issuer.list_terms()
         for item in group["certificates"]:
             item["issuer_id"] = issuer_id
+            if terms:
+                item["terms"] = terms
             if group_issuer.get_days():
                 item["days"] = group_issuer.get_days()
     return groups
@@ -138,6 +141,8 @@ def _build_certificate_item(key: Declaration, issuer: Mapping[str, Any]) -> dict
         item["usage"] = key.usage
     if key.has_purpose:
         item["replace_placeholder"] = True
+    if not key.has_own_issuer:
+        item["keep_ca"] = True
     if key.options.get("rotation_dir"):
         item["rotation_dir"] = key.options["rotation_dir"]
     if key.location.capabilities.may_refuse_rotation:

@@ -66,6 +66,38 @@ class KeyOptions:
 
 
 @dataclass(frozen=True)
+class ForeignCertificate:
+    """How a certificate that another tool has installed differs from its item (foreign_certificates.py).
+
+    Attributes:
+        missing: The item's names and purposes that it lacks.
+        lost: The problem, if it has names that its item lacks.
+        other_ca: The problem, if ``keyops_issuer`` is known not to have issued it.
+        has_unknown_ca: Whether that issuer has yet to show which CA it is.
+    """
+
+    missing: tuple[str, ...] = ()
+    lost: Message | None = None
+    other_ca: Message | None = None
+    has_unknown_ca: bool = False
+
+
+@dataclass(frozen=True)
+class ChangedTerms:
+    """An edit of the issuer's settings since a certificate was ordered (order_terms.py).
+
+    Attributes:
+        names: The settings that differ.
+        failed: When an order with the new ones has last failed, if one has.
+        failure_count: How many have failed in a row.
+    """
+
+    names: tuple[str, ...]
+    failed: datetime.datetime | None = None
+    failure_count: int = 0
+
+
+@dataclass(frozen=True)
 class InstalledCertificate:
     """The certificate of the key in use.
 
@@ -81,6 +113,8 @@ class InstalledCertificate:
         ca_change: How its CA has changed since; None if it has not, or that is unknown.
         host_time: The time on its host's clock, if the host has just reported it.
         installed: When it was put in use, if that is known.
+        foreign: Set if another tool installed it, it is no placeholder, and the run could replace it.
+        changed_terms: Set if its issuer is the desired one, and has been edited since.
     """
 
     not_before: datetime.datetime
@@ -96,6 +130,8 @@ class InstalledCertificate:
     ca_change: CaChange | None = None
     host_time: datetime.datetime | None = None
     installed: datetime.datetime | None = None
+    foreign: ForeignCertificate | None = None
+    changed_terms: ChangedTerms | None = None
 
     def was_installed_before(self, time: datetime.datetime, now: datetime.datetime) -> bool:
         """Return whether the certificate may have been installed before a time.

@@ -48,7 +48,7 @@ def read_announced(settings: CaLocation) -> PresentCa | None:
     return PresentCa(ca_id, not_after)
 
 
-def read(vault: Vault, settings: CaLocation) -> PresentCa | None:
+def read(vault: Vault | None, settings: CaLocation) -> PresentCa | None:
     """Return the latest that is known of that CA."""
     announced = read_announced(settings)
     if announced:

@@ -9,13 +9,15 @@
 | lacks a requested name                                         | has that name                    |
 | lacks a requested limit of a CA                                | has that limit, or there is none |
 | has no chain, and is from no known root                        | has a chain                      |
+| is not under the system roots, and no move is ordered          | is under them                    |
 | is not under the trusted roots                                 | is under them                    |
+| is from another CA, which ca_moves.py forbids                  | is another tool's                |
 | has a signature that the controller cannot verify              | lacks its algorithm              |
 | names a host only in its common name                           | has alternative names            |
 
-A less usable certificate is refused, unless the pair in use cannot stay. A certificate that is installed with a defect
-is a problem. A missing chain or root is a defect only in the cases above. One acceptance ends both the refusal and the
-problem. reorders.py says when another certificate is ordered.
+A less usable certificate is refused, unless the pair in use cannot stay. If that expires soon, only a loss of trust is
+still refused. A certificate that is installed with a defect is a problem. A missing chain or root is a defect only in
+the cases above. One acceptance ends both the refusal and the problem. reorders.py says when another is ordered.
 
 operations/renewal_comparison.py applies this to a key that stays, and rotation/replacement_rows.py to all that is at
 ``*.next``.
@@ -24,6 +26,7 @@ operations/renewal_comparison.py applies this to a key that stays, and rotation/
 from __future__ import annotations
 
 import datetime
+import enum
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
@@ -41,7 +44,8 @@ from ...module_utils._pki.usage import ca_limits
 from ...module_utils._pki.usage.csr_profiles import Content
 from .._state.ledger import commands
 from .._state.ledger.certificate_chains import read_ca_id
-from . import issued, reorders, requested_extensions, server_names
+from . import ca_moves, foreign_certificates, issued, reorders, requested_extensions, server_names, system_roots
+from .ca_moves import Move
 from .issued import IssuedCertificate
 
 try:
@@ -49,9 +53,19 @@ try:
 except ImportError as error:
     record_missing_library(error)
 
-#: A certificate that expires this soon is replaced even by a less usable one.
+#: A certificate that expires this soon is replaced even by a less usable one, if clients trust that.
 LAST_RESORT = datetime.timedelta(days=2)
 _UNVERIFIED_SIGNATURE = "unverified-signature"
+_OUTSIDE_ROOTS = "certificate-outside-trusted-roots"
+
+
+class Standing(enum.Enum):
+    """Whether the pair in use can stay."""
+
+    CAN_STAY = enum.auto()
+    EXPIRES_SOON = enum.auto()
+    #: Its key is banned, its certificate is revoked or not valid, or its switch has begun.
+    CANNOT_STAY = enum.auto()
 
 
 @dataclass(frozen=True)
@@ -79,6 +93,7 @@ class Candidate:
         requested: The content of its CSR; None if there is none.
         findings: The messages of its validation.
         issued_by: Its issuer's certificate in PEM, if the issuer has sent that apart from the chain.
+        move: Whether it may be from another CA than the one in use.
     """
 
     certificate: IssuedCertificate
@@ -89,6 +104,7 @@ class Candidate:
     issuer_id: str | None
     findings: tuple[Message, ...] = ()
     issued_by: str | None = None
+    move: Move = Move.NOT_ORDERED
 
     @property
     def is_from_own_ca(self) -> bool:
@@ -116,15 +132,19 @@ def compare(new: Candidate, in_use: IssuedCertificate | None, roots: TrustedRoot
 
 
 def has_other_cas(new: Candidate, in_use: IssuedCertificate) -> bool:
-    """Return whether the chains name different CA keys. Otherwise ``compare`` needs no ``TrustedRoots.ca_ids``."""
+    """Return whether the chains name different CAs. Otherwise ``compare`` needs no ``TrustedRoots.ca_ids``."""
     new_ders, old_ders = _list_installed_chains(new, in_use)
-    return list(map(read_ca_id, new_ders)) != list(map(read_ca_id, old_ders))
+    return ca_moves.list_cas(new_ders) != ca_moves.list_cas(old_ders)
 
 
-def find_refusal(defects: Iterable[Defect], is_ordered: bool) -> CertificateRefused | None:
+def find_refusal(
+    defects: Iterable[Defect], is_ordered: bool, standing: Standing = Standing.CAN_STAY
+) -> CertificateRefused | None:
     """Return the refusal for the first loss that is not accepted. ``is_ordered`` is true if the key has an issuer."""
     for defect in defects:
-        if defect.is_loss and not messages.is_accepted(defect.message):
+        is_untrusted = defect.message.id in (_OUTSIDE_ROOTS, foreign_certificates.KEPT)
+        counts = standing is Standing.CAN_STAY or (standing is Standing.EXPIRES_SOON and is_untrusted)
+        if defect.is_loss and counts and not messages.is_accepted(defect.message):
             message = replace(defect.message, cause=f"{defect.message.cause}, so it is not used")
             if is_ordered:
                 options = commands.format_renewal_options(message.place)
@@ -139,9 +159,17 @@ def list_advice(findings: Iterable[Message]) -> list[Message]:
     return [message for message in findings if message.id != _UNVERIFIED_SIGNATURE]
 
 
-def expires_soon(in_use: IssuedCertificate, now: datetime.datetime) -> bool:
-    """Return whether a certificate or its chain ends too soon for it to stay in use."""
-    return find_end(in_use) <= now + LAST_RESORT
+def list_problems(defects: Iterable[Defect]) -> list[Message]:
+    """Return the problems of a certificate that is installed. One that had to be replaced has kept nothing."""
+    return [defect.message for defect in defects if defect.message.id != foreign_certificates.KEPT]
+
+
+def evaluate_expiry(in_use: IssuedCertificate, now: datetime.datetime) -> Standing:
+    """Return whether a certificate and its chain last long enough to stay in use."""
+    end = find_end(in_use)
+    if end <= now:
+        return Standing.CANNOT_STAY
+    return Standing.EXPIRES_SOON if end <= now + LAST_RESORT else Standing.CAN_STAY
 
 
 def find_end(certificate: IssuedCertificate) -> datetime.datetime:
@@ -178,6 +206,7 @@ def _is_comparable(new: Candidate, in_use: IssuedCertificate) -> bool:
 def _compare_request(new: Candidate, in_use: IssuedCertificate | None) -> Iterator[Defect]:
     requested = new.requested
     if requested is None:
+        yield from _compare_names(new, in_use)
         return
     names = list_missing_names(new.certificate, requested)
     if names:
@@ -197,6 +226,16 @@ def _compare_request(new: Candidate, in_use: IssuedCertificate | None) -> Iterat
     _subject, alt_names = new.certificate.names
     for message in server_names.check_bare_host_name(requested, new.usage or "", alt_names, new.path):
         yield Defect(message, is_loss=in_use is not None and bool(in_use.names[1]))
+
+
+def _compare_names(new: Candidate, in_use: IssuedCertificate | None) -> Iterator[Defect]:
+    """Without a CSR, only the certificate in use shows which names clients need."""
+    _subject, certified = new.certificate.names
+    lost = [name for name in in_use.names[1] if not server_names.is_covered(name, certified)] if in_use else []
+    if lost:
+        cause = f"{new.path}: unlike the one in use, it lacks {describe.escape_for_display(', '.join(sorted(lost)))}"
+        remedy = offer("Get a certificate with these names, or give the item a request without them", "correct")
+        yield Defect(Message("certificate-lacks-names", cause, remedy), is_loss=True)
 
 
 def _list_missing_limits(certificate: IssuedCertificate, requested: Content) -> list[str]:
@@ -245,22 +284,30 @@ def _compare_trust(new: Candidate, in_use: IssuedCertificate, roots: TrustedRoot
     if root_certificates.is_root(new.certificate.facts.der) and root_certificates.is_root(in_use.facts.der):
         return  # nobody can list a new root before it exists
     new_ders, old_ders = _list_installed_chains(new, in_use)
-    if _is_under(roots, new_ders):
-        return
+    is_listed = _is_under(roots, new_ders)
+    if new.move is Move.FORBIDDEN and not ca_moves.is_same_trust(new_ders, old_ders, new.issuer_id):
+        yield Defect(foreign_certificates.explain_other_ca(new.place, in_use), is_loss=True)
 
-    if len(old_ders) > 1 and len(new_ders) == 1 and not _needs_no_chain(new):
+    if len(old_ders) > 1 and len(new_ders) == 1 and not (is_listed or _needs_no_chain(new)):
         cause = f"{new.path}: the certificate came without a chain, and the old chain has expired or does not verify it"
         remedy = offer("Have the CA's reply include the certificates of its issuers", "correct")
         remedy += ". If a root has issued it, list that in keyops_trusted_roots"
         yield Defect(Message("certificate-lacks-chain", cause, remedy), is_loss=True)
 
-    if _is_under(roots, old_ders):
+    if not is_listed and _is_under(roots, old_ders):
         cause = f"{new.path}: unlike the one in use, the certificate does not verify against keyops_trusted_roots"
         remedy = offer("Add its root to keyops_trusted_roots once its peers trust it, or correct the issuer", "correct")
         if roots.unknown_cas:
             unknown = " or ".join(roots.unknown_cas)
             remedy += f". If its root is {unknown}, which this run has not seen, also list a copy of that as a file"
-        yield Defect(Message("certificate-outside-trusted-roots", cause, remedy), is_loss=True)
+        yield Defect(Message(_OUTSIDE_ROOTS, cause, remedy), is_loss=True)
+
+    may_lose_trust = new.move is not Move.ORDERED and has_other_cas(new, in_use)
+    if may_lose_trust and system_roots.verify(old_ders) and not system_roots.verify(new_ders):
+        cause = f"{new.path}: unlike the one in use, the certificate does not verify against the controller's roots"
+        remedy = offer("Correct the issuer or its chain", "correct")
+        remedy += ". If clients trust its root, add that to the controller's system roots"
+        yield Defect(Message(_OUTSIDE_ROOTS, cause, remedy), is_loss=True)
 
 
 def _needs_no_chain(new: Candidate) -> bool:

@@ -174,6 +174,11 @@ class Declaration:
         return "old_passphrase" in self.written and self.written["old_passphrase"] is not None
 
     @property
+    def has_own_issuer(self) -> bool:
+        """Whether the item has the option ``issuer``, so that ``keyops_issuer`` does not apply to it."""
+        return "issuer" in self.options
+
+    @property
     def has_request(self) -> bool:
         """Whether the item or its purpose asks for a CSR."""
         return "request" in self.options

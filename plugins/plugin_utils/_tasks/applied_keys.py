@@ -77,6 +77,7 @@ from .._lifecycle.rotation import (
     kept_predecessors,
     left_out,
     offline_cas,
+    order_records,
     reload_guard,
     rotation_diffs,
     rotation_items,
@@ -91,6 +92,7 @@ from .._lifecycle.rotation import (
     second_look,
     shared_switches,
     supplied_certificates,
+    unannounced_keys,
     unexpected_keys,
     unknown_keys,
     unrenewed_keys,
@@ -147,6 +149,8 @@ def run(task: _Task, play: Play | None = None) -> TaskResult:
     _attempt(state, lambda: _record_unmanaged(state))
     _attempt(state, lambda: _change_passphrases(state))
     _attempt(state, lambda: _observe(state, play.peers))  # 1
+    if state.progress.is_first and not task.params["is_second_look"]:
+        unrenewed_keys.report_missing_certificates(state)
     if not state.is_upkeep_due:
         _describe_items(state, play, None)
         return _renew(task, state, play, None)
@@ -156,6 +160,7 @@ def run(task: _Task, play: Play | None = None) -> TaskResult:
     )
     kept = upkeep.run(state, context)  # 2
     failure = _accept_upkeep(state, kept)
+    unannounced_keys.report_corrected(state, kept.outcome.certificate_rows)
     if kept.is_complete:
         _describe_items(state, play, kept)
     if not state.scope.renews:
@@ -283,7 +288,7 @@ def _install(task: _Task, declared: Sequence[Declaration]) -> TaskResult:
         settings = module_items.read_archive_settings(settings, declared)
 
     connection = BatchConnection(task.send, [], lambda: settings)
-    pass_settings = PassSettings(settings, Placement(), fatal_at_first=upkeep.MISTAKES, adds_missing_names=True)
+    pass_settings = PassSettings(settings, Placement(), fatal_at_first=upkeep.MISTAKES)
     outcome = installation.install(Provisioning(task.describe_host(connection), connection, lists, pass_settings))
     addresses = _build_address_context(task)
     if addresses and outcome.certified:
@@ -440,6 +445,8 @@ def _advance(task: _Task, state: RotationState, play: Play) -> None:
 
     _repeat_if_overtaken(state, partial(_execute, state, play))
     rotation_results.request_tasks(state)
+    order_records.update(state)
+    unannounced_keys.report_renewed(state)
     ca_passes.end_task(state)
     if state.progress.disks is None:
         disks = Outcome[disk_keys.Row].attempt(lambda: _rotate_disks(task, state))  # 8

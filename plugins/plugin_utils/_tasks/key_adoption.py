@@ -13,12 +13,13 @@ from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any
 
 from ...module_utils._base import messages
-from ...module_utils._base.errors import FileError, HostError, OptionError
+from ...module_utils._base.errors import CertificateRefused, FileError, HostError, OptionError
 from ...module_utils._base.formats.record import check_id
 from ...module_utils._base.fs import safe_files
 from ...module_utils._base.fs.draft_files import NewFile
@@ -28,6 +29,9 @@ from ...module_utils._pki.usage.directory_certificates import NOT_A_DIRECTORY
 from ...module_utils._protocol import key_adoption as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
+from .._certificates import ca_moves, issued, system_roots
+from .._certificates.issuer_kinds.issuer import Issuer
+from .._lifecycle.provisioning import unnamed_servers
 from .._oversight.report import adoption_text, audit_files
 from .._state.ledger import standing
 from .._state.vault.contract import Vault
@@ -64,10 +68,10 @@ class _OutputFile:
         return self.checksum != _compute_checksum(body)
 
 
-def run(task: _Task) -> TaskResult:
+def run(task: _Task, issuer: Issuer | None = None) -> TaskResult:
     """Write a suggested inventory variable ``keyops_keys`` for the keys found on a host to a YAML file.
 
-    A file that already has this suggestion is left unchanged.
+    A file that already has this suggestion is left unchanged. ``issuer`` is the host's ``keyops_issuer``.
 
     Raises:
         OptionError: The directory or the host's name cannot be used, or no search path exists.
@@ -79,7 +83,7 @@ def run(task: _Task) -> TaskResult:
     if "/" in task.host or not task.host.isprintable():
         raise OptionError(f"the inventory name {task.host!r} cannot be a file name; rename the host")
 
-    proposals, search_problems = _parse_search_result(task.params["found"])
+    proposals, search_problems = _parse_search_result(task.params["found"], partial(_may_renew, task, issuer))
     _check_search_paths(task, search_problems)
     proposals = _block_banned_keys(task, proposals)
     body = adoption_text.format_keys(proposals, search_problems).encode("utf-8")
@@ -101,6 +105,11 @@ def run(task: _Task) -> TaskResult:
         "file": target.path,
         "adopted": adopted,
         "not_adopted": not_adopted,
+        "to_review": [
+            f"{proposal.key}: {unnamed_servers.WARNING}"
+            for proposal in proposals
+            if proposal.lacks_service and not proposal.obstacles
+        ],
         "not_looked_at": list(search_problems),
     }
     if not result["changed"]:
@@ -119,6 +128,19 @@ def run(task: _Task) -> TaskResult:
         "after": content.decode("utf-8"),
     }
     return result
+
+
+def _may_renew(task: _Task, issuer: Issuer | None, chain: str) -> bool:
+    """Return whether there is no issuer, it has issued this certificate, or both may be publicly trusted."""
+    if issuer is None:
+        return True
+    try:
+        current = issued.read(chain)
+    except CertificateRefused:  # its CA is unknown
+        return False
+    if issuer.may_be_public:
+        return system_roots.verify([part.der for part in current.parts])
+    return bool(ca_moves.has_issued(issuer, current, task.playbook_dir, task.vault))
 
 
 def _check_search_paths(task: _Task, search_problems: Sequence[str]) -> None:
@@ -169,7 +191,9 @@ def _block_banned_keys(task: _Task, proposals: list[adoption_text.Proposal]) -> 
     return checked
 
 
-def _parse_search_result(found: Mapping[str, Any]) -> tuple[list[adoption_text.Proposal], tuple[str, ...]]:
+def _parse_search_result(
+    found: Mapping[str, Any], may_renew: Callable[[str], bool]
+) -> tuple[list[adoption_text.Proposal], tuple[str, ...]]:
     """Parse the result of the module private_key_info, which has searched a host for private keys.
 
     Return the inventory entries that it suggests for these keys, and its messages about what it did not search.
@@ -190,7 +214,7 @@ def _parse_search_result(found: Mapping[str, Any]) -> tuple[list[adoption_text.P
             "keyops_audit_search, or narrow keyops_audit_paths"
         )
 
-    proposals = [adoption_text.read_proposal(row) for row in found["proposals"]]
+    proposals = [adoption_text.read_proposal(row, may_renew) for row in found["proposals"]]
     return proposals, problems
 
 

@@ -37,6 +37,7 @@
       {{ ['%d key(s) adopted, %d commented out, %d location(s) not searched. %s %s' | format(
             __keyops_adopted.adopted | length, __keyops_adopted.not_adopted | length, __keyops_adopted.not_looked_at | length,
             'Check mode did not write' if ansible_check_mode else 'Review', __keyops_adopted.file)]
+         + __keyops_adopted.to_review | map('regex_replace', '^', 'To do: ') | list
          + __keyops_adopted.not_adopted | map('regex_replace', '^', 'Commented out: ') | list
          + __keyops_adopted.not_looked_at | map('regex_replace', '^', 'Not searched: ') | list }}
 

@@ -185,6 +185,6 @@ def test_only_its_own_certificates_are_revoked_and_only_once(ca: Ca, tmp_path: P
 @pytest.mark.parametrize("name", ["file_ca", "pki_engine"])
 def test_the_ca_supplies_its_root_without_an_order(name: str, request: pytest.FixtureRequest) -> None:
     ca = request.getfixturevalue(name)
-    chains = ca.load().fetch_ca_certificates(IssuerContext(None, "/", ca.publish))
+    chains = ca.load().fetch_ca_certificates("/", None)
     certificates = x509.load_pem_x509_certificates("\n".join(chains).encode())
     assert x509.load_pem_x509_certificate(ca.root.read_bytes()) in certificates

@@ -2,12 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""apply gives another tool's certificate the names of its item, unless that could break the certificate's clients."""
+"""apply replaces another tool's certificate only if its clients will accept the new one."""
 
 import os
 from pathlib import Path
 
 import pytest
+import yaml
 from faults.outside import key_id
 from issuers.new_fleet import NewFleet, build_issuer, verifies
 from plays import problem_ends
@@ -16,20 +17,23 @@ from simulation.player.runs import Run
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 
-PROBLEM = "foreign-certificate-lacks-names"
+PROBLEM = "foreign-certificate-kept"
 WWW, SHOP = "www.example.com", "shop.example.com"
 
 
 class Site(NewFleet):
-    """web1 has a key and a certificate from OpenSSL. Its item has the names www and shop."""
+    """web1 has a key and a certificate from OpenSSL. Its item has the names www and shop, and ``keyops_issuer``."""
+
+    has_vault = True
 
     def __init__(self, directory, ca_host=None):
         super().__init__(directory, "ca1", "web1")
         self.root = self.declare("ca1", "root", "ca", "self_signed")
         self.other = self.declare("ca1", "other", "ca", "self_signed")
         assert self.run().succeeded
-        issuer = build_issuer(self.root, ca_host, days=90)
-        self.www = self.declare("web1", "www", "tls_server", issuer, names=[WWW, SHOP])
+        self.issuer = self.hosts["web1"]["keyops_issuer"] = build_issuer(self.root, ca_host, days=90)
+        self.www = self.declare("web1", "www", "tls_server", None, names=[WWW, SHOP])
+        del self.www["issuer"]
 
     def install(self, names, ca=None, subject=f"/CN={WWW}", purposes="serverAuth"):
         ca = ca or self.root
@@ -46,8 +50,10 @@ class Site(NewFleet):
         return self.read_certificate()
 
     def run(self, playbook="apply", check_mode=False, **variables):
-        vault = {"path": f"{self.directory}/vault/vault.db", "create": True}
-        return self.play(Run(playbook, variables, check_mode=check_mode), keyops_vault=vault)
+        shared = (
+            {"keyops_vault": {"path": f"{self.directory}/vault/vault.db", "create": True}} if self.has_vault else {}
+        )
+        return self.play(Run(playbook, variables, check_mode=check_mode), **shared)
 
     def read_certificate(self):
         return Path(self.www["certificate"]).read_bytes()
@@ -89,55 +95,94 @@ def test_a_self_signed_certificate_gets_the_name_if_the_item_is_self_signed(tmp_
 @pytest.mark.parametrize(
     ("change", "cause"),
     [
-        (lambda site: site.install([WWW, "old.example.com"]), "would lack DNS:old.example.com"),
-        (lambda site: site.install([WWW], subject=f"/O=Example/CN={WWW}"), "would lack the subject"),
-        (lambda site: site.install([WWW], purposes="serverAuth,clientAuth"), "would lack clientAuth"),
-        (lambda site: site.install([WWW], site.other), "is not known to be that of the item"),
-        (lambda site: site.www.update(issuer="self_signed") or site.install([WWW]), "would be self-signed"),
+        (lambda site: site.install([WWW, SHOP, "old.example.com"]), "lacks DNS:old.example.com"),
+        (lambda site: site.install(["*.example.com"]), "lacks DNS:*.example.com"),
+        (lambda site: site.install([WWW, SHOP], purposes="serverAuth,clientAuth"), "lacks clientAuth"),
+        (
+            lambda site: (
+                site.www.update(purpose="tls_client")
+                or site.install([WWW, SHOP], subject=f"/O=Example/CN={WWW}", purposes="clientAuth")
+            ),
+            "lacks the subject",
+        ),
     ],
-    ids=["name", "subject", "purpose", "other CA", "self-signed"],
+    ids=["name", "wildcard", "purpose", "client's subject"],
 )
-def test_a_loss_or_another_issuer_is_a_problem_that_a_renewal_ends(tmp_path, change, cause):
+def test_a_loss_is_a_problem_that_a_renewal_of_that_key_ends(tmp_path, change, cause):
     site = Site(tmp_path)
     foreign = change(site)
 
     def renew(problem):
         assert cause in problem.text and site.read_certificate() == foreign
+        assert not site.run(keyops_renew_before=times.format_time(times.now())).succeeded
+        assert site.read_certificate() == foreign
         renewed = site.run(keyops_renew_before=times.format_time(times.now()), keyops_rotate_only=site.www["key"])
         assert renewed.succeeded, renewed.message
 
-    problem_ends.check("foreign-certificate-lacks-names", lambda added: site.run(**added), "keyops_renew_before", renew)
+    problem_ends.check("foreign-certificate-kept", lambda added: site.run(**added), "keyops_renew_before", renew)
     assert site.has_shop()
 
 
-@pytest.mark.full(except_first=1)
-@pytest.mark.parametrize("names", [[WWW, SHOP, "added.example.com"], [WWW, SHOP.upper()], ["*.example.com"]], ids=str)
-def test_a_certificate_that_covers_the_names_stays(tmp_path, names):
+@pytest.mark.parametrize(("ca_host", "has_vault"), [(None, True), ("ca1", True), ("ca1", False)])
+def test_another_ca_is_a_problem_from_the_first_run_until_the_item_names_an_issuer(tmp_path, ca_host, has_vault):
+    site = Site(tmp_path, ca_host)
+    site.has_vault = has_vault
+    foreign = site.install([WWW, SHOP], site.other)
+    old_key_id = key_id(Path(site.www["key"]))
+
+    def move(_problem):
+        due = site.run(keyops_rotate_key_ids=[old_key_id])
+        assert not due.succeeded and PROBLEM in due.screen
+        assert site.read_certificate() == foreign and key_id(Path(site.www["key"])) == old_key_id
+        site.www["issuer"] = site.issuer
+        assert site.run(keyops_rotate_key_ids=[old_key_id]).succeeded
+
+    problem_ends.check("foreign-certificate-kept", lambda added: site.run(**added), "the item's own issuer", move)
+    assert verifies(site.www, site.root)
+
+
+def test_a_banned_key_gets_a_certificate_of_the_default_issuer(tmp_path):
     site = Site(tmp_path)
-    foreign = site.install(names, site.other)
+    site.install([WWW, SHOP], site.other)
+    assert not site.run().succeeded
+    site.run("compromise", keyops_compromised_keys=[key_id(Path(site.www["key"]))], keyops_reason="stolen")
+    assert verifies(site.www, site.root)
+
+
+@pytest.mark.parametrize(("is_from_issuer", "expected"), [(False, False), (True, None)])
+def test_adopt_leaves_the_certificate_of_another_ca_to_the_operator(tmp_path, is_from_issuer, expected):
+    site = Site(tmp_path)
+    site.install([WWW, SHOP], site.root if is_from_issuer else site.other)
+    site.hosts["web1"].update(keyops_keys=[], keyops_audit_paths=[str(tmp_path / "web1")])
+
+    outcome = site.run("adopt", keyops_hosts="web1", keyops_adopt_dir=str(tmp_path / "adopted"))
+
+    assert outcome.succeeded and "each renewal will fail the run" in outcome.screen
+    (item,) = yaml.safe_load((tmp_path / "adopted/web1.yml").read_text())["keyops_keys"]
+    assert item.get("issuer") is expected
+    site.hosts["web1"]["keyops_keys"] = [item]
+    assert site.run().succeeded
+
+
+@pytest.mark.full(except_first=1)
+@pytest.mark.parametrize("subject", [f"/CN={WWW}", f"/O=Example/CN={WWW}"])
+def test_a_server_s_certificate_with_the_names_stays(tmp_path, subject):
+    site = Site(tmp_path)
+    foreign = site.install([WWW, SHOP.upper()], subject=subject)
     outcome = site.run()
-    assert outcome.succeeded, outcome.message
+    assert outcome.succeeded and "another tool" not in outcome.screen, outcome.message
     assert site.read_certificate() == foreign
 
 
-def test_a_certificate_for_another_purpose_is_a_problem(tmp_path):
-    site = Site(tmp_path)
-    site.install([WWW, SHOP], purposes="clientAuth")
-    (problem,) = site.run().problems
-    assert problem.id == PROBLEM and "lacks serverAuth" in problem.text
-
-
-@pytest.mark.full(except_first=1)
-@pytest.mark.parametrize(("names", "is_problem"), [([SHOP], True), (["*.example.com"], False)], ids=str)
-def test_the_common_name_counts_if_the_item_has_no_other_name(tmp_path, names, is_problem):
+def test_the_common_name_counts_if_the_item_has_no_other_name(tmp_path):
     site = Site(tmp_path)
     del site.www["purpose"], site.www["names"]
     request = {"path": f"{site.www['key']}.csr", "subject": f"CN={WWW}", "extended_key_usage": ["serverAuth"]}
     site.www.update(usage="authentication", request=request)
-    site.install(names, subject=f"/CN={SHOP}")
+    foreign = site.install([SHOP], subject=f"/CN={SHOP}")
     outcome = site.run()
-    assert [problem.id for problem in outcome.problems] == [PROBLEM] * is_problem
-    assert outcome.succeeded != is_problem, outcome.message
+    assert not outcome.succeeded and f"lacks the common name {WWW}" in outcome.screen
+    assert site.read_certificate() == foreign
 
 
 @pytest.mark.full
@@ -147,7 +192,7 @@ def test_a_renewal_replaces_the_placeholder_of_an_item_without_a_purpose(tmp_pat
     request = {"path": f"{site.www['key']}.csr", "subject": f"CN={WWW}", "extended_key_usage": ["serverAuth"]}
     site.www.update(usage="authentication", request=request)
     site.install([WWW], "self_signed")
-    assert [problem.id for problem in site.run().problems] == ["kept-placeholder"]
+    assert [problem.id for problem in site.run().problems] == [PROBLEM]
 
     renewed = site.run(keyops_renew_before=times.format_time(times.now()), keyops_rotate_only=site.www["key"])
     assert renewed.succeeded, renewed.message

@@ -152,6 +152,44 @@ def test_a_certificate_for_new_names_is_searched_for_too(simulation, is_ca_on_co
         problem_ends.check("old-certificate-served", run, "Fix what", lambda _: host.set_service_fault(name, ""))
 
 
+@pytest.mark.parametrize("change", ["rotation", "renewal", "names"])
+def test_a_renewal_without_a_service_is_a_problem_until_the_item_names_one(simulation, change):
+    host = _provision(simulation, "api")
+    item = host.items["api"]
+    reload = item.pop("reload")
+    del item["verify"]
+    assert "each renewal will fail the run" in simulation.run(Run("validate")).screen
+    assert simulation.run(Run("apply")).succeeded
+    certificate = Path(item["certificate"]).read_bytes()
+
+    item["reuse_key"] = change == "renewal"
+    if change == "names":
+        item["request"]["subject_alt_name"] = ["DNS:api.example.com", "DNS:other.example.com"]
+    else:
+        simulation.world.clock.advance(days=70)
+    for check_mode in (True, False):
+        assert "service-not-named" in simulation.run(Run("apply", check_mode=check_mode)).screen
+    assert Path(item["certificate"]).read_bytes() != certificate
+
+    problem_ends.check(
+        "service-not-named", _repeat(simulation, "apply"), "restart", lambda _: item.update(restart=reload)
+    )
+    assert host.manager.get_served_path("api").read_bytes() == Path(item["certificate"]).read_bytes()
+
+
+@pytest.mark.parametrize("remedy", ["restart", "verify: false"])
+def test_a_reload_whose_sockets_are_unknown_is_a_problem(simulation, remedy):
+    item = _provision(simulation, "api").items["api"]
+    del item["verify"]
+    simulation.world.clock.advance(days=70)
+
+    def correct(problem):
+        assert "cannot find its sockets" in problem.text
+        item.update({"restart": item.pop("reload")} if remedy == "restart" else {"verify": False})
+
+    problem_ends.check("reload-not-confirmed", _repeat(simulation, "apply"), remedy, correct)
+
+
 def test_a_banned_key_is_replaced_while_its_service_still_serves_the_one_before(simulation):
     host = _provision(simulation, "api")
     item = host.items["api"]

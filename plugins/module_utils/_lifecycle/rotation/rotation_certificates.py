@@ -26,7 +26,13 @@ from ..._pki.discovery import describe
 from ..._pki.keys import certificate_parts, pem
 from ..._pki.usage.key_evidence import CertificateFacts
 from ..._protocol.key_rotation import CertificateVerdict, CurrentCertificate, KeyItem, NextCertificate
-from ..certification import certificate_files, certificate_restore, installed_certificates, uninstalled_certificates
+from ..certification import (
+    certificate_files,
+    certificate_restore,
+    installed_certificates,
+    order_notes,
+    uninstalled_certificates,
+)
 from ..certification.certificate_files import CertificateFile
 from ..key_access import key_bundles
 from . import key_reuse, rotation_files, switch_files
@@ -272,6 +278,8 @@ def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> Curre
             chain=[],
             issuer_id=None,
             asked=None,
+            order=None,
+            has_replaced=False,
             leaf=None,
             other_key_id=key_ids[0] if key_ids and key_id not in key_ids else None,
             is_restored=False,
@@ -292,6 +300,8 @@ def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> Curre
         chain=ca_replies.describe_chain([leaf, *issuers]),
         issuer_id=issuer_note.issuer_id if issuer_note else None,
         asked=issuer_note.asked if issuer_note else None,
+        order=order_notes.read(state_dir, leaf.der),
+        has_replaced=bool(issuer_note and issuer_note.replaced),
         leaf=leaf.der.hex(),
         other_key_id=None,
         is_restored=is_restored,

@@ -8,8 +8,8 @@ way back. The controller decides the rest, because it knows the bans and revocat
 
 - ``verify`` decides, if the item has it. A failure after a notification may restore the previous key. A failure without
   a notification, or for a first certificate, restores nothing, and the check is repeated in every run.
-- Otherwise a TLS server is searched for the old certificate (served_search.py). If that is served, or if a stolen key
-  may be, the key stays pending, and nothing is restored.
+- Otherwise a TLS server is searched for the old certificate (served_search.py). If that is served, the key stays
+  pending, and nothing is restored. So it does after a mere reload, if the search has no sockets or the key was stolen.
 """
 
 from __future__ import annotations
@@ -146,7 +146,7 @@ def _verify(key: ServedKey, verify: VerifyOption, note: ServedNote, is_stopped: 
 def _search(key: ServedKey, note: ServedNote, confirmation: Confirmation) -> _Check:
     """Search the services of a TLS server key without ``verify`` for the old certificate."""
     # Not at the top: importing ssl is slow.
-    from . import served_search
+    from . import served_search, service_sockets
 
     location = key.item["key"]
     sighting = served_search.search(confirmation["units"], key.ders[0], note.key_id)
@@ -173,9 +173,12 @@ def _search(key: ServedKey, note: ServedNote, confirmation: Confirmation) -> _Ch
         )
         doubt = Message("old-certificate-served", cause, repair, place=location)
         return _Check(canonical.hash_bytes(sighting.certificate), served_notes.OUTDATED, doubt=doubt)
-    if only_reloaded and (note.finding == served_notes.OUTDATED or confirmation["was_stolen"]):
+    is_searched = bool(service_sockets.list_endpoints(confirmation["units"]))
+    if only_reloaded and (note.finding == served_notes.OUTDATED or confirmation["was_stolen"] or not is_searched):
         former = "a stolen key" if confirmation["was_stolen"] else "the old certificate"
         cause = f"{location}: {names} was only reloaded, and nothing shows that it has stopped serving {former}"
+        if not is_searched:
+            cause += ". The host cannot find its sockets"
         text = "Name the service in the item's restart instead of reload, and run this again"
         if all(unit["instance"] for unit in confirmation["units"]):
             text = "Restart the service, and run this again"

@@ -34,6 +34,7 @@ class AcmeIssuer(Issuer):
     """HTTP-01 files are written to the host and removed afterwards. DNS-01 needs the user's ``dns_tasks``."""
 
     kind = "acme"
+    may_be_public = True
     accepts_address_as_common_name = False  # Let's Encrypt refuses such a CSR
     options: ClassVar[ArgumentSpec] = option_specs.ACME["acme"]["options"]
 

@@ -13,6 +13,7 @@ from collections.abc import Sequence
 from typing import ClassVar, TypedDict, cast
 
 from ....module_utils._protocol.common import ArgumentSpec, TaskResult
+from ..._state.vault.contract import Vault
 from .. import issuer_settings, reported_chains
 from ..adcs import adcs_settings
 from .issuer import CheckContext, Issuer, IssuerContext, Order
@@ -54,8 +55,8 @@ class AdcsIssuer(Issuer):
 
         return adcs_enrolment.enrol(settings, orders)
 
-    def fetch_ca_certificates(self, context: IssuerContext) -> list[str]:
-        return reported_chains.read(adcs_settings.read_url(self.settings["url"]))
+    def fetch_ca_certificates(self, playbook_dir: str, vault: Vault | None) -> list[str]:
+        return reported_chains.read(adcs_settings.read_url(self.settings.get("url")))
 
     def revoke(self, certificates: Sequence[str], reason: str, context: IssuerContext) -> TaskResult:
         """Revoke nothing, and report the command for each certificate of this CA. The template need not be valid."""

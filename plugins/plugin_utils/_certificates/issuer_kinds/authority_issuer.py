@@ -212,7 +212,7 @@ class AuthorityIssuer(Issuer):
             return None
         return crl_dates.describe(ca, Records(params["records"], params["certificate"], ca.key_id))
 
-    def find_present_ca(self, playbook_dir: str, vault: Vault) -> PresentCa | None:
+    def find_present_ca(self, playbook_dir: str, vault: Vault | None) -> PresentCa | None:
         dates = self.read_dates(playbook_dir)
         return PresentCa(dates["id"], dates["not_after"]) if dates else present_cas.read(vault, self.settings)
 
@@ -220,11 +220,11 @@ class AuthorityIssuer(Issuer):
         records = self.inspect(playbook_dir, times.now()).records
         return records.read_revoked_keys() if records else present_cas.read_revoked_keys(self.settings)
 
-    def fetch_ca_certificates(self, context: IssuerContext) -> list[str]:
+    def fetch_ca_certificates(self, playbook_dir: str, vault: Vault | None) -> list[str]:
         if not self._is_at_hand:
             host = str(self.settings.get("host") or "localhost")
             return reported_chains.read(ca_lineages.name_ca(host, str(self.settings["certificate"])))
-        params = issuer_settings.read_ca_options(self.settings, context.playbook_dir)
+        params = issuer_settings.read_ca_options(self.settings, playbook_dir)
         return [ca_settings.load_ca(params).encode_chain()]
 
     def renew_crl(self, context: CrlContext) -> list[str]:

@@ -38,6 +38,8 @@ from ..present_cas import PresentCa
 if TYPE_CHECKING:
     from cryptography import x509
 
+#: The settings that change a certificate, but not its CA.
+_TERMS = ("profile", "days", "crl_url", "ca_issuers_url", "ocsp_url")
 _OPTION_NAME = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,39}")
 
 
@@ -141,6 +143,8 @@ class Issuer(ABC):
     copies_ca_limits: ClassVar[bool] = False
     #: Whether each key signs its own certificate, so that there is no CA.
     signs_with_subject_key: ClassVar[bool] = False
+    #: Whether it may be a public CA. A private CA is none, even if the controller's system roots include it.
+    may_be_public: ClassVar[bool] = False
     #: Whether a CSR's common name may be an IP address.
     accepts_address_as_common_name: ClassVar[bool] = True
     #: The settings, as an Ansible argument spec.
@@ -271,6 +275,11 @@ class Issuer(ABC):
         """Return the unvalidated validity period of new certificates, or None if the CA chooses it."""
         return self.settings.get("days")
 
+    def list_terms(self) -> dict[str, str]:
+        """Return the settings whose edit renews a certificate, unvalidated and as text. An unset one is empty."""
+        names = [name for name in _TERMS if name in self.options]
+        return {name: str(self.settings.get(name) or self.options[name].get("default") or "") for name in names}
+
     def omits_revocation_source(self) -> bool:
         """Return whether the settings show that new certificates name neither a CRL nor an OCSP responder."""
         return False
@@ -299,7 +308,7 @@ class Issuer(ABC):
         """Return when the CA and its CRL expire, if the controller has their files."""
         return None
 
-    def find_present_ca(self, playbook_dir: str, vault: Vault) -> PresentCa | None:
+    def find_present_ca(self, playbook_dir: str, vault: Vault | None) -> PresentCa | None:
         """Return the CA that would sign now, if the controller has its certificate or a run has recorded it."""
         return None
 
@@ -307,7 +316,7 @@ class Issuer(ABC):
         """Return the key ID of each revoked certificate by serial number, as far as the CA's records are known."""
         return {}
 
-    def fetch_ca_certificates(self, context: IssuerContext) -> list[str]:
+    def fetch_ca_certificates(self, playbook_dir: str, vault: Vault | None) -> list[str]:
         """Return PEM texts with the CA's certificate and those above it, as far as the CA itself supplies them."""
         return []
 

@@ -20,6 +20,7 @@ from ....module_utils._protocol.acme_order import OrderItem
 from ....module_utils._protocol.common import ArgumentSpec, TaskResult
 from ....module_utils._protocol.vault_certificates import Options
 from ..._state.vault import backends
+from ..._state.vault.contract import Vault
 from .. import issuer_settings
 from .issuer import CheckContext, Issuer, IssuerContext
 
@@ -84,7 +85,7 @@ class PkiIssuer(Issuer):
         csrs = [order["request"] for order in orders]
         given = {**self.settings, "requests": csrs}
         params = cast(_SigningOptions, issuer_settings.read_options(option_specs.PKI_ENGINE, given, is_used=True))
-        with _connect(params["vault"], context) as server:
+        with _connect(params["vault"], context.vault) as server:
             return pki_engine.sign(server, params)
 
     def revoke(self, certificates: Sequence[str], reason: str, context: IssuerContext) -> TaskResult:
@@ -95,14 +96,14 @@ class PkiIssuer(Issuer):
         params = cast(
             _Engine, issuer_settings.read_options(spec, issuer_settings.select(self.settings, spec), is_used=True)
         )
-        with _connect(params["vault"], context) as server:
+        with _connect(params["vault"], context.vault) as server:
             return pki_revocation.revoke(server, params["mount"], certificates, context.check_mode)
 
-    def fetch_ca_certificates(self, context: IssuerContext) -> list[str]:
+    def fetch_ca_certificates(self, playbook_dir: str, vault: Vault | None) -> list[str]:
         from .. import pki_engine
 
         params = cast(_Engine, issuer_settings.read_options(self.options, dict(self.settings)))
-        with _connect(params["vault"], context) as server:
+        with _connect(params["vault"], vault) as server:
             return pki_engine.fetch_ca_certificates(server, self.get_mount())
 
     def find_revoking_module(self) -> str | None:
@@ -112,13 +113,13 @@ class PkiIssuer(Issuer):
 
 
 @contextlib.contextmanager
-def _connect(vault_options: _ServerOptions | None, context: IssuerContext) -> Iterator[Server]:
+def _connect(vault_options: _ServerOptions | None, vault: Vault | None) -> Iterator[Server]:
     """Yield a client for the issuer's own server, or else for the task's. Raise OptionError if there is neither."""
     from ..._state.vault.servers.server import Server
     from ..._state.vault.servers.server_options import read_server_options
 
-    if vault_options is None and context.vault is not None and hasattr(context.vault, "server"):
-        yield context.vault.server
+    if vault_options is None and vault is not None and hasattr(vault, "server"):
+        yield vault.server
         return
     if vault_options is None or not backends.select(vault_options).has_server_api:
         raise OptionError(

@@ -57,6 +57,12 @@ def relies_on_notes(issuer_id: str) -> bool:
     return kind in KINDS and KINDS[kind].relies_on_notes
 
 
+def may_be_public(issuer_id: str) -> bool:
+    """Return whether the issuer with this identifier may be a public CA."""
+    kind = issuer_id.partition(" ")[0]
+    return kind not in KINDS or KINDS[kind].may_be_public
+
+
 def signs_with_subject_key(option: Mapping[str, object] | None) -> bool:
     """Return whether a key with this unvalidated option ``issuer`` signs its own certificate."""
     return any(KINDS[kind].signs_with_subject_key for kind in option or () if kind in KINDS)

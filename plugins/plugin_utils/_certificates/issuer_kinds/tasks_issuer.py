@@ -37,6 +37,7 @@ class TasksIssuer(Issuer):
     """Its settings are the path of the task file that certifies, or the paths certify and revoke."""
 
     kind = "tasks"
+    may_be_public = True
     options: ClassVar[ArgumentSpec] = {"certify": {"type": "path", "required": True}, "revoke": {"type": "path"}}
     replies_in_files = True
     relies_on_notes = True

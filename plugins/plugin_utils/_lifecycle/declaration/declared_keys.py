@@ -316,6 +316,8 @@ def _build_module_item(item: Declaration, module: str, consumed: set[str], defau
         options.update(_derive_rotation_options(item))
         if issuer is not None:
             options.update(registry.load(issuer).describe_for_rotation())
+        if issuer is not None and not item.has_own_issuer:
+            options["keep_ca"] = True
     return options
 
 

@@ -7,8 +7,7 @@
 1. The host sends its CSRs and certificates. A CSR that differs from the task's options goes to no issuer: otherwise
    the host would choose the names in its certificate.
 2. A valid certificate of the key is kept, unless this collection installed it and the CSR has changed since. There is
-   a warning if a certificate from another tool differs from the CSR, or if the issuer has changed. The caller may
-   also require the item's names of such a certificate (foreign_certificates.py).
+   a warning if a certificate from another tool lacks names of the CSR, or if the issuer has changed.
 3. Nothing is ordered that the host has kept from an earlier order, or could not store, or from an unusable issuer.
    The policy may refuse the CA's own key for an item's first certificate (_policy/ca_key_policy.py).
 4. An item's issuer is called if it runs on the controller (issuing.py). The CSRs for other issuers are returned.
@@ -114,7 +113,6 @@ class Certification(KeyJob[protocol.KeyItem]):
         predicted_keys: In check mode, by the path of each CSR that a real run would have written, its key.
         ca_obstacles: By the path of its certificate, why a CA that the inventory declares does not exist yet.
         is_observed_later: The caller records the certificates for the status itself.
-        adds_missing_names: Another tool's certificate must have the item's names too (foreign_certificates.py).
         criteria: Those of the run, if it has found these certificates due.
     """
 
@@ -122,7 +120,6 @@ class Certification(KeyJob[protocol.KeyItem]):
     predicted_keys: Mapping[str, PredictedKey] = field(default_factory=dict)
     ca_obstacles: Mapping[str, FileMissing] = field(default_factory=dict)
     is_observed_later: bool = False
-    adds_missing_names: bool = False
     criteria: Criteria | None = None
 
 
@@ -256,11 +253,8 @@ def _plan_item(
     if plan.error:
         return plan
     predicted = job.predicted_keys.get(item["path"])
-    context = IssuerContext(host.vault, host.playbook_dir, job.call) if job.adds_missing_names else None
     try:
-        plan = certificate_plans.build_plan(
-            item, inspection, host.check_mode, job.presumes_requests, predicted, context
-        )
+        plan = certificate_plans.build_plan(item, inspection, host.check_mode, job.presumes_requests, predicted)
         plan = renewal_comparison.recall(host, plan, job.criteria)
         plan = _reuse_earlier_order(host, plan)
         plan = held_orders.recall(plan, host.check_mode)

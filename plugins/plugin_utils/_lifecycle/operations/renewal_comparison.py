@@ -20,11 +20,13 @@ from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._lifecycle.rotation import rotation_files
 from ..._ansible.managed_host import ManagedHost
-from ..._certificates import due_dates, listed_roots, reorders, replacements
+from ..._certificates import ca_moves, due_dates, listed_roots, reorders, replacements
 from ..._certificates.certificate_plans import CertificatePlan, Reorder
 from ..._certificates.current_certificates import HostCsr
 from ..._certificates.issued import IssuedCertificate
+from ..._certificates.issuer_kinds import registry
 from ..._certificates.key_facts import Criteria
+from ..._certificates.replacements import Standing
 from ..._state.ledger import certificate_standing
 from ..._state.ledger.certificate_chains import Leaf
 
@@ -41,6 +43,9 @@ def compare(host: ManagedHost, plan: CertificatePlan) -> CertificatePlan:
     if rotation_files.is_successor_name(item["certificate"]):
         return plan
 
+    in_use = _get_certificate_in_use(plan, csr)
+    installed_issuer_id = ca_moves.find_installed_issuer(in_use, plan.inspection["issuer_id"], host.vault)
+    issuer_id = item["issuer_id"] or (registry.load(plan.issuer).identify() if plan.issuer else None)
     candidate = replacements.Candidate(
         certificate,
         path=item["certificate"],
@@ -50,13 +55,14 @@ def compare(host: ManagedHost, plan: CertificatePlan) -> CertificatePlan:
         issuer_id=item["issuer_id"],
         findings=findings,
         issued_by=plan.reply.issued_by if plan.reply else item["issued_by"],
+        move=ca_moves.classify(installed_issuer_id, issuer_id, item["keep_ca"]),
     )
-    in_use = _get_certificate_in_use(plan, csr)
     roots = listed_roots.read_for_comparison(candidate, in_use, host.read_trusted_roots, host.vault)
     defects = replacements.compare(candidate, in_use, roots)
-    refusal = replacements.find_refusal(defects, is_ordered=True)
-    if refusal is None or _must_be_replaced(host, plan, csr):
-        return plan.add_advice(*(defect.message for defect in defects))
+    has_loss = any(defect.is_loss for defect in defects)
+    refusal = replacements.find_refusal(defects, True, _evaluate_pair(host, plan, csr)) if has_loss else None
+    if refusal is None:
+        return plan.add_advice(*replacements.list_problems(defects))
 
     order = _compute_order(host, plan, csr)
     note = plan.inspection["refused"]
@@ -80,7 +86,7 @@ def recall(host: ManagedHost, plan: CertificatePlan, criteria: Criteria | None) 
     requested = criteria.renew_before if criteria else None
     if reorders.is_due(times.parse(note["time"]), note["count"], times.now(), requested):
         return plan
-    if _is_overdue(plan, csr, criteria) or _must_be_replaced(host, plan, csr):
+    if _is_overdue(plan, csr, criteria) or _evaluate_pair(host, plan, csr) is not Standing.CAN_STAY:
         return plan
 
     steps = offer("Correct the item or the issuer", "correct").steps
@@ -93,14 +99,14 @@ def _get_certificate_in_use(plan: CertificatePlan, csr: HostCsr) -> IssuedCertif
     return current if current and current.facts.key_id == csr.content.key_id else None
 
 
-def _must_be_replaced(host: ManagedHost, plan: CertificatePlan, csr: HostCsr) -> bool:
-    """Return whether the file's certificate is invalid, another key's, about to expire or revoked."""
+def _evaluate_pair(host: ManagedHost, plan: CertificatePlan, csr: HostCsr) -> Standing:
+    """Return whether the file's certificate can stay. It cannot if it is invalid, another key's or revoked."""
     in_use = _get_certificate_in_use(plan, csr)
     if in_use is None:
-        return plan.is_renewal
-    if replacements.expires_soon(in_use, times.now()):
-        return True
-    return bool(certificate_standing.find_revoked(host.vault, [Leaf.of(in_use.parts)]))
+        return Standing.CANNOT_STAY if plan.is_renewal else Standing.CAN_STAY
+    if certificate_standing.find_revoked(host.vault, [Leaf.of(in_use.parts)]):
+        return Standing.CANNOT_STAY
+    return replacements.evaluate_expiry(in_use, times.now())
 
 
 def _is_overdue(plan: CertificatePlan, csr: HostCsr, criteria: Criteria | None) -> bool:
@@ -117,4 +123,6 @@ def _compute_order(host: ManagedHost, plan: CertificatePlan, csr: HostCsr) -> st
     roots = listed_roots.read_entries(host.read_trusted_roots)
     accepted = sorted((entry["id"], entry["place"], entry["key_id"]) for entry in messages.list_accepted())
     terms = [csr.compute_order_digest(plan.item, plan.inspection), roots.certificates, roots.host_cas, accepted]
+    if plan.item["keep_ca"] and not plan.inspection["issuer_id"]:
+        terms.append("keep_ca")
     return canonical.hash_bytes(json.dumps(terms).encode())

@@ -73,7 +73,7 @@ class PassSettings:
     """What applies to all keys of a pass.
 
     Attributes:
-        ca_obstacles, adds_missing_names, criteria: See ``Certification``.
+        ca_obstacles, criteria: See ``Certification``.
         fatal_at_first: The errors that are fatal in step 1.
         may_declare: A test of what the inventory may declare, if the pass may generate a root.
         adopts_keys: Whether step 1 accepts another program's key file on the evidence that step 2 accepts.
@@ -95,7 +95,6 @@ class PassSettings:
     is_rotation: bool = False
     clones: cloned_keys.Context | None = field(default=None, repr=False)
     refusals: Mapping[str, KeyopsError] = field(default_factory=dict)
-    adds_missing_names: bool = False
     criteria: Criteria | None = None
 
 
@@ -433,7 +432,6 @@ class ProvisioningPass:
             predicted_keys=self._predict_keys_of_csrs(),
             ca_obstacles=self._settings.ca_obstacles,
             is_observed_later=True,
-            adds_missing_names=self._settings.adds_missing_names,
             criteria=self._settings.criteria,
         )
         certified = Certified.attempt(lambda: certification.certify(job, inspection))

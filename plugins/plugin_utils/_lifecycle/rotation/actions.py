@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 
 from ....module_utils._base.errors import KeyopsError
 from ....module_utils._base.messages import Message
-from ..._certificates.due_reasons import Reason
+from ..._certificates.due_reasons import Check, Reason
 
 
 class UpkeepStep(enum.Enum):
@@ -142,6 +142,11 @@ class KeyPlan:
     def is_overdue(self) -> bool:
         """Whether a scheduled run should have renewed the certificate or replaced the key by now."""
         return any(reason.is_overdue for reason in self.reasons)
+
+    @property
+    def is_optional(self) -> bool:
+        """Whether the only reason for a new certificate is an edit of its issuer's settings."""
+        return self.step is NextStep.CERTIFY and [reason.check for reason in self.reasons] == [Check.TERMS_CHANGED]
 
     @property
     def needs_order(self) -> bool:

@@ -112,7 +112,7 @@ def _count_intermediates(key: PlannedKey) -> int:
 def _describe(key: PlannedKey, ca: Mapping[str, Any], is_deferred: bool) -> Dependant:
     return Dependant(
         ca=ca_lineages.name_ca(str(ca["host"]), str(ca["certificate"])),
-        lineage=key.inspected.issued_lineage,
+        lineage=planned_keys.read_lineage(key.row) if key.inspected.awaits_ca else key.inspected.issued_lineage,
         issuer_name=key.inspected.issuer_name,
         level=max(_count_intermediates(key), 1),
         is_deferred=is_deferred,

@@ -17,6 +17,7 @@
 - So is that of a key whose location could not select a successor. If the key is due, the plan names what to change.
 - So is that of a decryption key whose successor could not be archived, or that an unknown host may use.
 - So is that of a key whose switch the host would refuse, or whose successor would be less usable (key_losses.py).
+- Another tool's certificate stays, with its key, if its clients could reject the declared one.
 - A key whose token can neither copy nor relabel gets no successor. It fails unless only its certificate is due.
 """
 
@@ -98,10 +99,30 @@ def plan_issuance(options: KeyOptions, host: HostFacts, vault: VaultFacts, crite
     reasons = due_reasons.find(key, criteria)
     plan = _choose_step(key, reasons, host, vault, criteria)
     plan = key_losses.withhold(plan, options, host, criteria.now)
+    plan = _keep_foreign_certificate(plan, options, host, criteria)
     if plan.step in REPLACING_STEPS:
         return plan
     unrecoverable = due_reasons.select(reasons, due_reasons.UNRECOVERABLE)
     return plan.add_messages(*(_describe_unrecoverable(key, reason) for reason in unrecoverable))
+
+
+def _keep_foreign_certificate(plan: KeyPlan, options: KeyOptions, host: HostFacts, criteria: Criteria) -> KeyPlan:
+    """Return the plan without its step if foreign_certificates.py objects. Naming the key gives up surplus names."""
+    certificate = host.certificate
+    if certificate is None or certificate.foreign is None:
+        return plan
+    if plan.is_banned or certificate.revocation or host.is_switched or criteria.compromised:
+        return plan
+    requests = [Check.NAMED, Check.INSTALLED_BEFORE] if options.is_selected else [Check.NAMED]
+    is_named = bool(due_reasons.select(plan.reasons, requests))
+    objection = certificate.foreign.other_ca or (None if is_named else certificate.foreign.lost)
+    if objection is None:
+        return plan
+    if plan.step is NextStep.NONE:
+        return plan.add_messages(objection)
+    refusal = replace(objection, cause=f"{objection.cause}. It is not replaced, although {plan.describe_reasons()}")
+    problem = (refusal if plan.reasons else objection).build_error(RotationRefused)
+    return replace(plan, state="due", step=NextStep.NONE, renews_successor=False, withheld=None, problem=problem)
 
 
 def _describe_unrecoverable(key: KeyFacts, reason: Reason) -> Message:
@@ -313,9 +334,6 @@ def _plan_without_renewal(plan: KeyPlan, options: KeyOptions, host: HostFacts) -
         steps = tuple(remedies.list_steps(message.remedy for message in found))
         problem = CertificateRefused(". ".join(message.format() for message in found), Remedy(steps=steps))
         return replace(plan, problem=problem)
-    if options.certificate and host.certificate is None:
-        cause = f"{options.key}: {options.certificate} has no certificate of this key"
-        found.append(Message("certificate-not-installed", cause, _offer_manual_certificate(options), place=options.key))
     if options.certificate and host.certificate and host.certificate.is_placeholder:
         found.append(placeholders.explain_kept(options.key, options.certificate, str(host.key_id)))
     return plan.add_messages(*found)

@@ -24,8 +24,7 @@ is due, and lead to one next step (issuance_steps.py). Those of the *upkeep*, be
 Each key that is to exist also has SERVE. A next step orders a certificate with the item's present names, so REQUEST
 would order a second one. A key is planned again after each step, so a due key goes from PREPARE to SWITCH and FINISH.
 
-A run's ``Scope`` (actions.py) removes the actions that it does not allow. Without renewals, no key counts as due, and
-REQUEST keeps another tool's certificate even if it lacks names (_certificates/foreign_certificates.py).
+A run's ``Scope`` (actions.py) removes the actions that it does not allow. Without renewals, no key counts as due.
 predecessor_plans.py plans the old keys.
 """
 

@@ -27,9 +27,10 @@ from ....module_utils._protocol.key_rotation import KeyItem
 from ....module_utils._protocol.key_rotation_info import OldKeyRow, Row
 from ..._ansible import stray_secrets
 from ..._ansible.hsm_keys import ReadSharedKeys
-from ..._certificates import ca_lineages, due_dates, due_reasons, known_revocations, placeholders
+from ..._certificates import ca_lineages, due_dates, due_reasons, known_revocations, order_terms, placeholders
 from ..._certificates.key_facts import (
     Criteria,
+    ForeignCertificate,
     HostFacts,
     InstalledCertificate,
     KeyOptions,
@@ -82,6 +83,8 @@ class InspectedKey:
         leaves_old_key: This run has just switched a shared key, whose last host destroys the old one.
         ca_lineage: The present lineage of its issuer, if that is a CA on a host and has answered.
         ca_subject: The present subject of that CA, or of one on the controller.
+        foreign: How its certificate differs from its item, if the host has no note of an order for it.
+        terms: Those of its issuer's settings that shape a certificate.
         was_banned, request_difference, has_outdated_services: See ``VaultFacts`` and ``HostFacts``.
         scope: What the run still allows.
     """
@@ -98,16 +101,28 @@ class InspectedKey:
     leaves_old_key: bool = False
     ca_lineage: Sequence[str] = ()
     ca_subject: ca_lineages.Subject | None = None
+    foreign: ForeignCertificate | None = None
+    terms: Mapping[str, str] = field(default_factory=dict)
     was_banned: bool = False
     request_difference: str = ""
     has_outdated_services: bool = False
     scope: Scope = actions.ROTATE
 
     @property
+    def is_from_issuer(self) -> bool:
+        """Whether this collection has ordered the key's certificate from the item's present issuer."""
+        issuer_id = self.row["issuer_id"] or self.noted_issuer_id
+        return bool(issuer_id) and issuer_id == self.options.issuer_id
+
+    @property
+    def awaits_ca(self) -> bool:
+        """Whether another tool installed its certificate, and its issuer has yet to show which CA it is."""
+        return self.foreign is not None and self.foreign.has_unknown_ca and not self.noted_issuer_id
+
+    @property
     def issued_lineage(self) -> list[str]:
         """The lineage of the key's certificate; empty if another issuer or another tool has provided that."""
-        issuer_id = self.row["issuer_id"] or self.noted_issuer_id
-        return read_lineage(self.row) if issuer_id == self.options.issuer_id else []
+        return read_lineage(self.row) if self.is_from_issuer else []
 
     @property
     def issuer_name(self) -> str:
@@ -282,7 +297,7 @@ def _compare_replacement(
     key: InspectedKey, banned: Collection[str], read_trusted_roots: Callable[[], object], vault: Vault | None
 ) -> InspectedKey:
     is_unusable = key.row["key_id"] in banned or key.revocation is not None
-    return replace(key, row=replacement_rows.compare(key.row, is_unusable, read_trusted_roots, vault))
+    return replace(key, row=replacement_rows.compare(key.item, key.row, is_unusable, read_trusted_roots, vault))
 
 
 def _add_inherited_times(
@@ -541,6 +556,7 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
     row = key.row
     certificate = None
     if row["not_before"] and row["not_after"]:
+        is_placeholder = _has_placeholder(key)
         certificate = InstalledCertificate(
             not_before=times.parse(row["not_before"]),
             not_after=times.parse(row["not_after"]),
@@ -551,10 +567,12 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
             revocation=key.revocation,
             ca_change=key.ca_change,
             is_restored=row["is_restored"],
-            is_placeholder=_has_placeholder(key),
+            is_placeholder=is_placeholder,
             is_own_root=placeholders.is_own_root(key.item["usage"], row["issuer_id"]),
             host_time=times.parse(row["now"]),
             installed=parse_optional_time(row["installed"]),
+            foreign=None if is_placeholder or key.noted_issuer_id else key.foreign,
+            changed_terms=order_terms.compare(row["order"], key.terms) if key.is_from_issuer else None,
         )
     successor = None
     if row["next_key_id"]:

@@ -11,14 +11,16 @@ from dataclasses import replace
 
 from ....module_utils._base.formats import clocks, times
 from ....module_utils._base.remedies import Remedy
-from ..._certificates import listed_roots, replacements
+from ....module_utils._protocol.key_rotation import KeyItem
+from ..._certificates import ca_moves, listed_roots, replacements
+from ..._certificates.replacements import Standing
 from ..._certificates.successor_certificates import Verdict
 from ..._state.vault.contract import Vault
 from .rotation_rows import CheckedRow
 
 
 def compare(
-    row: CheckedRow, is_unusable: bool, read_trusted_roots: Callable[[], object], vault: Vault | None
+    item: KeyItem, row: CheckedRow, is_unusable: bool, read_trusted_roots: Callable[[], object], vault: Vault | None
 ) -> CheckedRow:
     """Return the row with its next certificate refused, or with the problems that its installation reports.
 
@@ -28,16 +30,18 @@ def compare(
     verdict = _get_verdict(row)
     if verdict is None or verdict.candidate is None or verdict.problem:
         return row
-    roots = listed_roots.read_for_comparison(verdict.candidate, verdict.in_use, read_trusted_roots, vault)
-    defects = replacements.compare(verdict.candidate, verdict.in_use, roots)
-    refusal = None
-    if not (is_unusable or _must_be_replaced(row, verdict)):
-        refusal = replacements.find_refusal(defects, is_ordered=verdict.ordered is not None)
+    installed_issuer_id = ca_moves.find_installed_issuer(verdict.in_use, row["issuer_id"], vault)
+    move = ca_moves.classify(installed_issuer_id, row["next_issuer_id"], item["keep_ca"])
+    candidate = replace(verdict.candidate, move=move)
+    roots = listed_roots.read_for_comparison(candidate, verdict.in_use, read_trusted_roots, vault)
+    defects = replacements.compare(candidate, verdict.in_use, roots)
+    standing = Standing.CANNOT_STAY if is_unusable else _evaluate_pair(row, verdict)
+    refusal = replacements.find_refusal(defects, verdict.ordered is not None, standing)
 
     if refusal:
         verdict = replace(verdict, problem=str(refusal), remedy=Remedy(steps=refusal.remedy.steps), is_less_usable=True)
     else:
-        verdict = replace(verdict, advice=(*verdict.advice, *(defect.message for defect in defects)))
+        verdict = replace(verdict, advice=(*verdict.advice, *replacements.list_problems(defects)))
     verdict = replace(verdict, candidate=None)
     if "supplied" in row:
         return {**row, "supplied": verdict}
@@ -50,12 +54,14 @@ def _get_verdict(row: CheckedRow) -> Verdict | None:
     return row.get("verdict")
 
 
-def _must_be_replaced(row: CheckedRow, verdict: Verdict) -> bool:
-    """Return whether a switch has begun, or the certificate in use is invalid or about to expire."""
+def _evaluate_pair(row: CheckedRow, verdict: Verdict) -> Standing:
+    """Return whether the pair in use can stay, as far as its files show."""
     if row["begun"] or row["other_key_id"]:
-        return True
+        return Standing.CANNOT_STAY
     if verdict.in_use is None:
-        return bool(row["leaf"])
+        return Standing.CANNOT_STAY if row["leaf"] else Standing.CAN_STAY
     now = times.now()
     begin, _end = verdict.in_use.validity
-    return clocks.is_future(begin, now, times.parse(row["now"])) or replacements.expires_soon(verdict.in_use, now)
+    if clocks.is_future(begin, now, times.parse(row["now"])):
+        return Standing.CANNOT_STAY
+    return replacements.evaluate_expiry(verdict.in_use, now)

@@ -22,9 +22,13 @@ from ....module_utils._protocol.common import GroupOption
 from ....module_utils._protocol.csr_content import LimitOptions
 from ....module_utils._protocol.key_archive import ArchiveSettings
 from ..._ansible import validation
-from ..._certificates import current_certificates, issued, issuers
+from ..._ansible.managed_host import ManagedHost
+from ..._certificates import ca_moves, current_certificates, foreign_certificates, issued, issuers
+from ..._certificates.current_certificates import HostCsr
+from ..._certificates.issued import IssuedCertificate
 from ..._certificates.issuer_kinds import registry
 from ..._certificates.issuer_kinds.issuer import SubjectKey
+from ..._certificates.key_facts import ForeignCertificate
 from ..._custody.owners import declared_owners
 from ..._items import declarations, refused_items, unknown_names
 from ..._items.declarations import Declaration
@@ -58,7 +62,8 @@ class RotationItems:
         unmanaged: The items with ``state: unmanaged``, which no other attribute includes.
         selected: The items that the option ``only`` leaves.
         rotated: By key reference, the items of key_rotation for the keys that the task considers.
-        served: By key reference, the items of key_services for those with services, copies or notify tasks.
+        served: By key reference, the items of key_services for those with services, copies or listeners.
+        has_listeners: Whether notify tasks or a handler are told of every key.
         owned: The owners of the keys in ``rotated``.
     """
 
@@ -70,6 +75,7 @@ class RotationItems:
         """
         self._params = params
         self._host = host
+        self.has_listeners = params["notify_tasks"] is not None or params["handlers"]
         self.unmanaged = [item for item in declared if item.is_unmanaged]
         self._convert(self.unmanaged, "private_key")  # only validates them
         self.declared = declarations.omit_unmanaged(declared)
@@ -95,7 +101,7 @@ class RotationItems:
 
     def _convert(self, keys: Sequence[Declaration], module: str) -> list[Any]:
         """Return the validated option ``keys`` of a module for those of these declared keys that it applies to."""
-        return module_items.convert(keys, module, self._params["issuer"], self._params["notify_tasks"] is not None)
+        return module_items.convert(keys, module, self._params["issuer"], self.has_listeners)
 
     @cached_property
     def upkeep_lists(self) -> ModuleLists:
@@ -104,8 +110,9 @@ class RotationItems:
         if not SCOPES[self._params["scope"]].allows(UpkeepStep.REGENERATE):
             accepted = [_keep_key(item) for item in accepted]
         params = self._params
-        has_tasks = params["notify_tasks"] is not None
-        return module_items.build_pass_lists(accepted, params["issuer"], bool(params["recovery_groups"]), has_tasks)
+        return module_items.build_pass_lists(
+            accepted, params["issuer"], bool(params["recovery_groups"]), self.has_listeners
+        )
 
     @property
     def given_archive_settings(self) -> ArchiveSettings:
@@ -168,26 +175,60 @@ class RotationItems:
         items: list[csr.KeyItem] = self._convert([self._considered[key]], "csr")
         return items[0] if items else None
 
+    def list_terms(self, key: str) -> dict[str, str]:
+        """Return those settings of a key's issuer that shape its certificate."""
+        issuer = self.get_issuer(key)
+        return registry.load(issuer).list_terms() if issuer else {}
+
     def compare_request(self, key: str, row: CheckedRow) -> str:
         """Describe how a key's certificate differs from its item; return nothing if it is not known to differ."""
-        if not (row["leaf"] and row["key_id"] and row["algorithm"]) or self.has_unknown_names(key):
-            return ""
         try:
-            item = self.build_csr_item(key)
-            if item is None:
-                return ""
-            usage = item["usage"] or row["usage"]
-            if usage is None:
-                return ""
-            content = csr_profiles.build_desired_content(item, usage, row["key_id"], row["algorithm"])
-            current = issued.read(pem.write("CERTIFICATE", bytes.fromhex(row["leaf"])).decode())
+            request = self._read_request(key, row)
         except KeyopsError as error:  # the key is not due, so the run has no reason to fail
             return f"its item cannot be compared with its certificate ({error})"
-
-        csr = current_certificates.HostCsr("", content, usage, SubjectKey(row["algorithm"]))
-        if current_certificates.is_outdated(current, row["asked"], csr, item, self.rotated[key]["issuer_id"]):
+        if request is None:
+            return ""
+        item, desired, current = request
+        if current_certificates.is_outdated(current, row["asked"], desired, item, self.rotated[key]["issuer_id"]):
             return "its certificate does not have the names or extensions that its item requests"
         return ""
+
+    def compare_foreign(self, key: str, row: CheckedRow, host: ManagedHost) -> ForeignCertificate | None:
+        """Compare a key's certificate with its item and its issuer, if it has both and the host has no order for it."""
+        option = self.get_issuer(key)
+        if option is None or row["issuer_id"] or row["asked"] or row["begun"]:
+            return None
+        try:
+            request = self._read_request(key, row)
+        except KeyopsError:  # nothing is ordered for an invalid item, and its CSR reports the mistake
+            return None
+        if request is None:
+            return None
+
+        item, desired, current = request
+        issuer = registry.load(option)
+        is_issuer: bool | None = True
+        if self.rotated[key]["keep_ca"]:
+            is_issuer = ca_moves.has_issued(issuer, current, host.playbook_dir, host.vault)
+        lost = foreign_certificates.list_lost(desired.content, current, issuer.may_be_public)
+        return ForeignCertificate(
+            missing=tuple(foreign_certificates.list_missing(desired.content, bool(item["subject_alt_name"]), current)),
+            lost=foreign_certificates.explain_lost(key, current.facts.key_id, lost) if lost else None,
+            other_ca=foreign_certificates.explain_other_ca(key, current) if is_issuer is False else None,
+            has_unknown_ca=is_issuer is None,
+        )
+
+    def _read_request(self, key: str, row: CheckedRow) -> tuple[csr.KeyItem, HostCsr, IssuedCertificate] | None:
+        """Return a key's item of csr, the CSR that it describes, and the key's certificate; None if one is unknown."""
+        if not (row["leaf"] and row["key_id"] and row["algorithm"]) or self.has_unknown_names(key):
+            return None
+        item = self.build_csr_item(key)
+        usage = (item["usage"] or row["usage"]) if item else None
+        if item is None or usage is None:
+            return None
+        content = csr_profiles.build_desired_content(item, usage, row["key_id"], row["algorithm"])
+        current = issued.read(pem.write("CERTIFICATE", bytes.fromhex(row["leaf"])).decode())
+        return item, HostCsr("", content, usage, SubjectKey(row["algorithm"])), current
 
     def is_archived(self, key: str) -> bool:
         """Return whether a key and its successors are archived."""

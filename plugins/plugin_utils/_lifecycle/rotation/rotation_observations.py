@@ -20,6 +20,7 @@ from ..._state.ledger.entries import key_notes, managed_keys, observed_keys, rep
 from ..._state.ledger.entries.observed_keys import Certificate, ObservedKey, ObservedKeys
 from ..._state.ledger.held_request import HeldRequest
 from ..provisioning import issuer_upkeep
+from . import unannounced_keys
 from .rotation_rows import CheckedRow
 from .rotation_state import RotationState
 
@@ -144,7 +145,8 @@ def _apply_inspection(state: RotationState, key: str, observed: ObservedKey) -> 
         row = state.service_rows[key]
         observed.is_pending = bool(row["pending"] or row["error"])
     elif not observed.has_services:
-        observed.is_pending = state.inspections.rows[key]["state"] == "switched"
+        is_switched = state.inspections.rows[key]["state"] == "switched"
+        observed.is_pending = is_switched or unannounced_keys.has_unannounced_renewal(state, key)
 
 
 def _is_announced_again(state: RotationState, key: str) -> bool:

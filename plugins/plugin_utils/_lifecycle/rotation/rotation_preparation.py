@@ -66,6 +66,7 @@ def prepare(state: RotationState) -> None:
 
     planned = [state.planned[key] for key in keys]
     for key in planned:
+        state.progress.of(key.key).is_optional = key.plan.is_optional
         if key.plan.withheld:
             messages.report(key.plan.withheld)
             state.progress.of(key.key).is_withheld = True

@@ -58,7 +58,6 @@ class Requests:
         waiting: The rows of key_certificate whose issuers need tasks.
         served: The keys whose services must be brought up to date.
         announced: The keys among them that were switched.
-        handlers: Whether the play's handlers must be notified.
         creates_vault: Whether the next task may create the vault.
         resumes: Whether applied_keys must run again afterwards.
     """
@@ -66,7 +65,6 @@ class Requests:
     waiting: list[WaitingRow] = field(default_factory=list)
     served: list[str] = field(default_factory=list)
     announced: list[str] = field(default_factory=list)
-    handlers: bool = False
     creates_vault: bool = False
     resumes: bool = False
 
@@ -82,6 +80,7 @@ class KeyProgress:
         is_stopped: No further step is taken for the key.
         is_replaced: This run has given the key a successor or a certificate, and gives it no other.
         is_withheld: Its replacement is refused, so this run renews its certificate, even if it has a successor.
+        is_optional: Only an edit of its issuer has caused its order, so a failure of that is advice.
         asked: The fingerprint of the key's files when tasks were asked for its certificate.
         refusal: Why those tasks have failed, if they have.
         refusal_remedies: The steps that ``refusal`` offers.
@@ -105,6 +104,7 @@ class KeyProgress:
     is_stopped: bool = False
     is_replaced: bool = False
     is_withheld: bool = False
+    is_optional: bool = False
     asked: str | None = None
     refusal: str | None = None
     refusal_remedies: list[RemedyRow] = field(default_factory=list)
@@ -120,6 +120,11 @@ class KeyProgress:
     not_notified: dict[str, str] = field(default_factory=dict)
     awaited: list[str] = field(default_factory=list)
     postponement: MessageRow | None = None
+
+    @property
+    def is_rotated(self) -> bool:
+        """Whether this run has put a new key in use, even if no server is known to have loaded it."""
+        return self.outcome == "rotated" or (self.outcome == "unconfirmed" and self.key_id is not None)
 
     def explain_refusal(self) -> IssuerRefused:
         """Return the error for a key whose issuer's tasks have failed."""

@@ -160,7 +160,6 @@ def _request_notification(state: RotationState) -> None:
         progress.of(key).is_served = True
         if key in state.planned:
             progress.of(key).served_key_id = state.planned[key].row["key_id"]
-    requests.handlers = state.params["handlers"] and bool(requests.announced)
 
 
 def _is_time_for_outdated(state: RotationState) -> bool:
@@ -217,7 +216,7 @@ def conclude(state: RotationState) -> tuple[RotatedValues, Failure | None]:
     progress = state.progress
     for key, row in state.inspections.rows.items():
         progress.expires[key] = row["not_after"]
-    rotated = [key for key, key_progress in progress.keys.items() if key_progress.outcome == "rotated"]
+    rotated = [key for key, key_progress in progress.keys.items() if key_progress.is_rotated]
     result: RotatedValues = {
         "results": progress.results,
         "key_ids": progress.key_ids,

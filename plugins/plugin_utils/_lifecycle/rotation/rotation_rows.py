@@ -15,6 +15,7 @@ from ....module_utils._base.errors import FormatError
 from ....module_utils._base.formats import canonical, times
 from ....module_utils._base.formats.canonical import check_digest
 from ....module_utils._base.remedies import Remedy
+from ....module_utils._lifecycle.certification import order_notes
 from ....module_utils._protocol.key_rotation import InspectionReply, InspectionRow, KeyItem, Row
 from ..._ansible.host_reply import HostReply, explain_malformed_reply
 from ..._certificates import successor_certificates
@@ -33,6 +34,8 @@ _INSPECTION_FIELDS = {
     "has_public_files": bool,
     "is_staged": bool,
     "is_restored": bool,
+    "has_replaced": bool,
+    "order": object,
     "can_renew_despite_obstacle": bool,
     "has_fixed_name": bool,
     "is_lost_at_switch": bool,
@@ -197,6 +200,8 @@ def _check_inspection_row(row: Any) -> None:
     if required is None or lacks_time or any(row[name] is None for name in required):
         raise FormatError("a key's fields do not match its state")
     certificate_chains.parse_chain(row["chain"])
+    if row["order"] is not None:
+        order_notes.check(row["order"])
     for old in row["old"]:
         _check_members(old, _PREDECESSOR_FIELDS, _PREDECESSOR_NULLABLE)
 

@@ -238,6 +238,8 @@ class RotationState:
             ca_lineage=ca_lineage,
             ca_subject=ca_subject or self.issuers.subjects.get(key),
             leaves_old_key=key in self.progress.shared and progress.key_id is not None,
+            foreign=self.items.compare_foreign(key, row, self.host) if self.scope.renews else None,
+            terms=self.items.list_terms(key),
             was_banned=self.is_upkeep_due and vanished_keys.was_banned(self.host, item, row),
             request_difference=self.items.compare_request(key, row) if self._names_differences else "",
             has_outdated_services=bool(services and (services["changed"] or services["pending"])),
@@ -340,7 +342,7 @@ class RotationState:
 
     def needs_notification(self, key: str) -> bool:
         """Return whether the role must run before the key's rotation can be finished."""
-        return key in self.items.served or self.params["handlers"]
+        return key in self.items.served
 
     def needs_operator(self, key: str) -> bool:
         """Return whether only the operator can obtain the certificate of the key's successor."""

@@ -25,7 +25,8 @@ from ..._state.ledger import records
 from ..declaration import derived_items
 from ..declaration.module_items import ModuleLists
 from ..operations import archiving, generation
-from . import kept_predecessors, predecessor_plans, recorded_names, rotation_evidence, switching
+from ..provisioning import unnamed_servers
+from . import kept_predecessors, predecessor_plans, recorded_names, rotation_evidence, switching, unannounced_keys
 from .actions import NextStep
 from .planned_keys import PlannedKey
 from .rotation_inspections import InspectionReport
@@ -138,7 +139,7 @@ def finish(state: RotationState) -> bool:
         if state.progress.of(key).has_stopped_services and not planned.plan.reasons:
             _keep_old_key(state, key)
         elif has_no_audience or state.progress.of(key).is_confirmed:
-            has_unknown_server = _has_unknown_server(state, planned)
+            has_unknown_server = unannounced_keys.is_unannounced(state, key)
             if has_unknown_server:
                 _report_unknown_server(state, planned)
             if has_unknown_server or state.progress.of(key).may_serve_old_key:
@@ -172,23 +173,11 @@ def _keep_old_key(state: RotationState, key: str) -> None:
     messages.report(Message("stopped-service-keeps-old-key", cause, place=key))
 
 
-def _has_unknown_server(state: RotationState, planned: PlannedKey) -> bool:
-    """Return whether a TLS server's stolen key was replaced, and nothing notifies or checks that server."""
-    if not planned.replaces_stolen_key or state.params["handlers"] or state.params["notify_tasks"] is not None:
-        return False
-    item = state.items.get_declaration(planned.key)
-    return item.is_unverified_server and not item.has_services
-
-
 def _report_unknown_server(state: RotationState, planned: PlannedKey) -> None:
-    """Report that problem, and keep it for the report of the incident."""
-    key = planned.key
-    cause = f"{key}: its item names no service, so a server may still have the stolen key in memory"
-    remedy = offer("Name the server in the item's restart or reload, or give the item verify", "correct")
-    remedy += ". If you have restarted it yourself, or none uses the key, set verify: false. Then run this again"
-    doubt = Message("service-not-named", cause, remedy, place=key)
+    """Report that nothing has told a key's server of its switch, and keep that for the report of an incident."""
+    doubt = unnamed_servers.explain(planned.key, planned.replaces_stolen_key)
     messages.report(doubt)
-    state.progress.of(key).doubt = doubt.dump()
+    state.progress.of(planned.key).doubt = doubt.dump()
 
 
 def _await_confirmation(state: RotationState, planned: PlannedKey) -> None:

@@ -44,7 +44,8 @@ def _is_settled(key: PlannedKey, is_touched: bool) -> bool:
         return False
     if not is_touched:
         return True
-    return not (_is_ca(key) or key.messages or (key.plan.problem and not key.plan.is_first))
+    has_findings = key.messages or key.inspected.awaits_ca or (key.plan.problem and not key.plan.is_first)
+    return not (_is_ca(key) or has_findings)
 
 
 def set_aside(state: RotationState, kept: Kept) -> list[PlannedKey]:

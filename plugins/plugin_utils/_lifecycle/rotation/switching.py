@@ -112,13 +112,13 @@ def _inspect(job: Switching, reply: _InspectionReply | None) -> tuple[_Inspectio
 def _check_inspection(job: Switching, reply: _InspectionReply) -> list[CheckedRow]:
     """Return the validated rows of an inspection. Neither a clock conflict nor a loss blocks a banned key's switch."""
     rows = rotation_rows.check_inspection_rows(job.items, job.host.policy, reply)
-    return [_judge_successor(job, row) if "verdict" in row else row for row in rows]
+    return [_judge_successor(job, item, row) if "verdict" in row else row for item, row in zip(job.items, rows)]
 
 
-def _judge_successor(job: Switching, row: CheckedRow) -> CheckedRow:
+def _judge_successor(job: Switching, item: protocol.KeyItem, row: CheckedRow) -> CheckedRow:
     """Compare a successor's certificate with the one in use. The vault is asked only if that would stop the switch."""
     host = job.host
-    compared = replacement_rows.compare(row, False, host.read_trusted_roots, host.vault)
+    compared = replacement_rows.compare(item, row, False, host.read_trusted_roots, host.vault)
     if not (compared["verdict"].is_less_usable or rotation_rows.has_clock_conflict(row)):
         return compared
     banned = {*job.stolen, *standing.find_banned(host.vault, [str(row["key_id"])])}
@@ -127,7 +127,7 @@ def _judge_successor(job: Switching, row: CheckedRow) -> CheckedRow:
         leaves = {row["key"]: known_revocations.read_leaf(row["leaf"], row["chain"])}
         is_unusable = bool(known_revocations.find(leaves, {}, host.vault))
     row = rotation_rows.waive_clock_conflict(row, banned)
-    return replacement_rows.compare(row, is_unusable, host.read_trusted_roots, host.vault)
+    return replacement_rows.compare(item, row, is_unusable, host.read_trusted_roots, host.vault)
 
 
 def agree(job: Switching, reply: _InspectionReply) -> Switched:

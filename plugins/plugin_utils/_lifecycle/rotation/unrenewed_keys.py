@@ -20,6 +20,7 @@ from ....module_utils._base.remedies import Remedy, offer
 from ..._ansible import late_warnings, run_notes
 from ..._certificates.due_reasons import Check
 from ..._state.ledger import observed_standing
+from .actions import NextStep
 from .planned_keys import PlannedKey
 from .rotation_state import RotationState
 
@@ -51,11 +52,11 @@ def report_waiting(state: RotationState, key: PlannedKey, remedy: Remedy) -> Non
 
 
 def report_idle(state: RotationState, key: PlannedKey) -> None:
-    """Report a key without a next step, if it is overdue, was asked for, or has lost its certificate."""
+    """Report a key without a next step, if it is overdue or was asked for."""
     progress = state.progress.of(key.key)
     if state.criteria.compromised or progress.is_withheld or (progress.is_replaced and state.host.check_mode):
         return
-    problem = _explain_unrenewed(key) or _explain_missing_certificate(state, key)
+    problem = _explain_unrenewed(key)
     topic = f"renewal of {key.key} on {state.host.name}"
     if problem is None:
         if progress.is_replaced:
@@ -64,6 +65,39 @@ def report_idle(state: RotationState, key: PlannedKey) -> None:
         messages.report(problem)
     else:  # a later pass may renew it, once its CA has changed (ca_passes.py)
         late_warnings.report_unless_noted(topic, problem, state.host.name)
+
+
+def report_missing_certificates(state: RotationState) -> None:
+    """Report the keys whose items ask for a certificate that they lack, and that no issuer will provide."""
+    if state.criteria.compromised:
+        return
+    for key in state.select(NextStep.NONE):
+        options = key.inspected.options
+        will_exist = bool(key.row["key_id"]) or (state.scope.keeps_up and not key.inspected.is_delivered)
+        lacks_certificate = bool(options.certificate) and will_exist and not key.row["leaf"]
+        if not lacks_certificate or options.can_certify or key.plan.problem:
+            continue
+        cause = f"{key.key}: {options.certificate} has no certificate of this key"
+        if _has_had_certificate(state, key):
+            remedy = offer("Install a certificate of the key", "certify", key=key.key) + ", or set request and issuer"
+            messages.report(Message("certificate-lost", f"{cause}, although the key has had one", remedy, key.key))
+        elif state.items.get_declaration(key.key).choose_issuer(state.params["issuer"]) is not False:
+            messages.report(_explain_missing_issuer(key, cause))
+
+
+def _has_had_certificate(state: RotationState, key: PlannedKey) -> bool:
+    if state.host.vault is None or not key.row["key_id"]:
+        return False
+    observed = observed_standing.find_key(state.host.vault, state.host.name, key.key)
+    return key.row["key_id"] == (observed.certificate.key_id if observed.certificate else observed.certified_key)
+
+
+def _explain_missing_issuer(key: PlannedKey, cause: str) -> Message:
+    lacking = "issuer" if key.inspected.item["request"] else "request"
+    text = "Set keyops_issuer or the item's issuer" if key.inspected.item["request"] else "Give it purpose and names"
+    by_hand = offer("set issuer: false in its item", "set_option", key=key.key, option="issuer", value="false")
+    remedy = f"{text}. To obtain the certificate yourself, " + by_hand
+    return Message("certificate-not-installed", f"{cause}, and its item has no {lacking}", remedy, key.key)
 
 
 def _explain_unrenewed(key: PlannedKey) -> Message | None:
@@ -84,18 +118,6 @@ def _explain_unrenewed(key: PlannedKey) -> Message | None:
     if not is_ca and any(reason.check in _REQUESTED for reason in plan.reasons):
         return Message("requested-renewal-not-done", cause, _join(offered), key.key)
     return None
-
-
-def _explain_missing_certificate(state: RotationState, key: PlannedKey) -> Message | None:
-    """Return the problem of a key that has had a certificate. One that awaits its first has none."""
-    advice = next((message for message in key.plan.messages if message.id == "certificate-not-installed"), None)
-    if advice is None or state.host.vault is None:
-        return None
-    observed = observed_standing.find_key(state.host.vault, state.host.name, key.key)
-    certified_key = observed.certificate.key_id if observed.certificate else observed.certified_key
-    if certified_key != key.row["key_id"]:
-        return None
-    return Message("certificate-lost", f"{advice.cause}, although the key has had one", advice.remedy, key.key)
 
 
 def _join(offered: Iterable[Remedy]) -> Remedy:

@@ -303,7 +303,6 @@ def _build_job(state: RotationState, context: Context, lists: ModuleLists) -> Pr
         owned=[item for item in state.items.owned if item.location not in renewed],
         clones=context.clones,
         refusals=_list_refusals(state, context, keys),
-        adds_missing_names=state.scope.renews,  # only a run that renews may replace a valid certificate of another tool
     )
     members = [item.key for item in declared if item.has_trust_files and item.is_present and _is_first(state, item.key)]
     root_error = context.find_root_error() if members else None

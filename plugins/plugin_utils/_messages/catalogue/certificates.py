@@ -89,8 +89,9 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "certificate-outside-trusted-roots",
         Kind.REFUSAL,
-        "Unlike the one in use, a new certificate does not verify against `keyops_trusted_roots`",
-        "Add its root there once its peers trust it, or correct the issuer",
+        "Unlike the one in use, a new certificate does not verify against the controller's system roots, or "
+        "against `keyops_trusted_roots`",
+        "Add its root there once its clients trust it, or correct the issuer",
     ),
     Entry(
         "unused-certificates-in-reply",
@@ -117,31 +118,18 @@ ENTRIES: tuple[Entry, ...] = (
         "Have the issuer append that, or copy one certificate to all these hosts",
     ),
     Entry(
-        "foreign-certificate-differs",
-        Kind.ADVICE,
-        "Another tool's valid certificate differs from its item only as a CA's own reply may: in further names, or in"
-        " parts of the subject that identify no host or person. If it lacks a name or a purpose that the item asks "
-        "for, `apply` replaces it or fails",
-        "Correct the item, or replace the key with the printed command",
-    ),
-    Entry(
-        "foreign-certificate-lacks-names",
-        Kind.PROBLEM,
-        "Another tool's certificate lacks names or purposes of its item, and the declared one could break its clients",
-        "Correct the item, or renew the certificate with the printed command",
+        "foreign-certificate-kept",
+        Kind.REFUSAL,
+        "Another tool's certificate is not replaced, because its clients could reject the declared one, which has "
+        "fewer names or another CA. That is a problem even before it is due",
+        "Correct the item's names, or give the item an `issuer` of its own. To renew it yourself, set `issuer: false`",
+        is_acceptable=False,
     ),
     Entry(
         "foreign-certificate-replaced",
         Kind.ADVICE,
         "The item's certificate is installed as declared. The file had one of another key, which is kept in the "
         "state directory",
-    ),
-    Entry(
-        "uncompared-certificate",
-        Kind.PROBLEM,
-        "Another tool's certificate may lack the names of its item: the library cryptography cannot parse it or its "
-        "chain",
-        "Replace the key with the printed command, or set `issuer: false` to leave it to the other tool",
     ),
     Entry(
         "certificate-from-other-issuer",
@@ -167,13 +155,6 @@ ENTRIES: tuple[Entry, ...] = (
         Kind.PROBLEM,
         "A CA's certificate lacks limits that its item declares, and no run can add them, because of its issuer",
         "Install a certificate with these limits, or correct the item",
-    ),
-    Entry(
-        "kept-placeholder",
-        Kind.PROBLEM,
-        "A self-signed certificate stays in service although its item's issuer is a CA. Without a `purpose`, no run "
-        "replaces it unasked, because clients may have pinned it",
-        "Give the key a `purpose`, or renew the certificate with the printed command. To keep it, set `issuer: false`",
     ),
     Entry(
         "rejected-certificate-retried",

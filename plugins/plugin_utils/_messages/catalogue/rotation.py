@@ -70,10 +70,10 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "certificate-not-installed",
-        Kind.ADVICE,
-        "An item has no issuer, so it asks the run for no certificate: the operator installs the first one, and "
-        "`status` lists that step. A key that the vault knows to have had one fails the run with `certificate-lost`",
-        "Install a certificate of the key, or set `request` and `issuer` in its item",
+        Kind.PROBLEM,
+        "An item asks for a certificate, and has neither one nor an issuer. Its key is still generated and archived",
+        "Set `keyops_issuer` or the item's `issuer`. To obtain the certificate yourself, set `issuer: false`",
+        is_acceptable=False,
     ),
     Entry(
         "renewal-would-not-help",

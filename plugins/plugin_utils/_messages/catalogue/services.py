@@ -36,14 +36,15 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "reload-not-confirmed",
         Kind.PROBLEM,
-        "A service that had a stolen key, or was seen with the old certificate, was only reloaded and not checked",
+        "A TLS server was only reloaded and not checked, and the host cannot find its sockets, it had a stolen key, or "
+        "it was seen with the old certificate",
         "Restart the service, and run this again. Or give the item verify, or verify: false",
         is_acceptable=False,
     ),
     Entry(
         "service-not-named",
         Kind.PROBLEM,
-        "A TLS server's stolen key was replaced, but its item names no service that could be notified or checked",
+        "A TLS server has a new certificate, but its item names no service that could be notified or checked",
         "Give the item restart, reload or verify. If you have restarted the server yourself, set verify: false",
         is_acceptable=False,
     ),

@@ -12,11 +12,13 @@ of printable characters. No passphrase from a host is written, only the constant
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from ....module_utils._base.errors import FormatError
+from ..._items.declarations import Declaration
+from ..._lifecycle.provisioning import unnamed_servers
 
 #: The allowed members of an item's ``request`` and of the item itself, with their types, in the order of output.
 _CSR_TYPES = {
@@ -38,6 +40,7 @@ _ITEM_TYPES: dict[str, Any] = {
     "leaf": str,
     "chain": str,
     "fullchain": str,
+    "certificates": list,
     "rotation_dir": str,
     "issuer": bool,
     "request": _CSR_TYPES,
@@ -48,7 +51,11 @@ _PASSPHRASE_LINES = {
     "java_default": ["passphrase: changeit  # Java's public default"],
     "passphrase": ['# passphrase: "{{ a_variable_from_ansible_vault }}"'],
 }
-_RELOAD_HINT = "# reload: [SERVICE]  # or restart; without either, a service keeps using the old certificate"
+_RELOAD_HINT = "# reload: [SERVICE]  # or restart, verify or verify: false; without any, each renewal fails the run"
+_OTHER_CA = (
+    "keyops_issuer is not known to have issued its certificate, so you renew that yourself; to have a CA do it, name "
+    "that CA in issuer"
+)
 #: Text that cannot contain a Jinja template.
 _TEMPLATE_FREE = re.compile(r"[\w ./=,@:*+-]*", re.ASCII)
 _MALFORMED = "found: the host's proposals are malformed; check the host, and pass the result of private_key_info"
@@ -64,6 +71,7 @@ class Proposal:
         notes: Comments for the operator.
         obstacles: The reasons why the key cannot be adopted. If there are any, the item is commented out.
         caveats: What a rotation cannot keep, although a service may rely on it.
+        lacks_service: Whether it is a TLS server's key, whose item must name its service.
     """
 
     key: str
@@ -71,12 +79,14 @@ class Proposal:
     notes: tuple[str, ...]
     obstacles: tuple[str, ...]
     caveats: tuple[str, ...] = ()
+    lacks_service: bool = False
 
 
-def read_proposal(row: Any) -> Proposal:
+def read_proposal(row: Any, may_renew: Callable[[str], bool] = lambda _chain: True) -> Proposal:
     """Validate the ``keyops_keys`` item that a host suggests for a discovered key, and convert it to lines of YAML.
 
-    ``row`` is one entry of the host's return value ``proposals``.
+    ``row`` is one entry of the host's return value ``proposals``. ``may_renew`` returns whether ``keyops_issuer`` may
+    replace a certificate, which it gets with its chain as PEM.
 
     Raises:
         FormatError: The row is malformed.
@@ -90,16 +100,23 @@ def read_proposal(row: Any) -> Proposal:
     if protection not in tuple(_PASSPHRASE_LINES):  # A tuple, because the host's value may not be hashable.
         raise FormatError(_MALFORMED)
 
+    notes = read_sentences(row.get("notes"))
+    chain = row.get("chain", "")
+    if not isinstance(chain, str):
+        raise FormatError(_MALFORMED)
+    if chain and not may_renew(chain):
+        item = {**item, "issuer": False}
+        notes += (_OTHER_CA,)
+
     lines = list(_format_members(item, _ITEM_TYPES))
     lines += _PASSPHRASE_LINES[protection]
-    extended_key_usage = item.get("request", {}).get("extended_key_usage", ())
-    if "serverAuth" in extended_key_usage:
+    lacks_service = unnamed_servers.is_unnamed(Declaration(item), has_listeners=False)
+    if lacks_service:
         lines.append(_RELOAD_HINT)
 
-    notes = read_sentences(row.get("notes"))
     obstacles = read_sentences(row.get("obstacles"))
     caveats = read_sentences(row.get("warnings", ()))
-    return Proposal(_escape(item["key"]), tuple(lines), notes, obstacles, caveats)
+    return Proposal(_escape(item["key"]), tuple(lines), notes, obstacles, caveats, lacks_service)
 
 
 def read_sentences(value: object) -> tuple[str, ...]:

@@ -71,7 +71,8 @@ class Apply(Routine[Inputs]):
 
     def proceed(self) -> None:
         work = self._work
-        work.options["handlers"] = self.run.has_listener()
+        work.services.has_handler = self.run.has_listener()
+        work.options["handlers"] = work.services.has_handler
         if "earlier_result" in self.inputs:
             self._continue_after_batches()
             return

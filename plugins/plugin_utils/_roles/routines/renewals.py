@@ -149,7 +149,7 @@ class Renewals:
 
     def _notify(self, requests: Requests) -> Notification:
         """Notify the requested services, and return what key_services has observed."""
-        notification = self._work.services.notify(requests.served, requests.announced, requests.handlers)
+        notification = self._work.services.notify(requests.served, requests.announced)
         if notification is None:
             self._work.stop(self._work.services.failure or Failure())
         return notification

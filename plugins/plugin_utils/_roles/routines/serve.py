@@ -57,7 +57,8 @@ class Serve(Routine[Inputs]):
         replaced = rotation_results.list_replaced(inputs.get("outcomes", {}))
         trust = self._services.update_trust(inputs["distributes_after"], replaced)
         if trust.served:
-            self._services.notify(trust.served, trust.changed_keys, self.run.has_listener())
+            self._services.has_handler = self.run.has_listener()
+            self._services.notify(trust.served, trust.changed_keys)
 
     def build_result(self) -> ServeResult:
         return {"services": self._services.describe(), **failures.defer(self._services.list_failures())}

@@ -66,12 +66,14 @@ class Services:
     """The services of one host.
 
     Attributes:
+        has_handler: Whether the play has a handler for changed keys. It runs whenever notify tasks would.
         is_down: Whether a service has not come back, which stops later batches.
         failure: That of the last notification.
         notified: The keys of all notifications so far.
     """
 
     def __init__(self, run: Run, declared: Sequence[Declaration], settings: Settings) -> None:
+        self.has_handler = False
         self.is_down = False
         self.notified: set[str] = set()
         self._run = run
@@ -90,7 +92,6 @@ class Services:
         self,
         keys: Sequence[str] | None,
         changed_keys: Sequence[str],
-        runs_handlers: bool = False,
         records_loaded: bool = False,
         excluded: Collection[str] = (),
     ) -> Notification | None:
@@ -118,7 +119,7 @@ class Services:
         first_round = result.values
         # A key that its services reject is restored once, so this repeats at most once.
         while result.is_complete and result.values["notification"]["pending"]:
-            cause = self._run_user_tasks(result.values["switched"], runs_handlers)
+            cause = self._run_user_tasks(result.values["switched"])
             options["observed"] = {**result.values["observed"], "failure": cause}
             result = run.call(calls.NOTIFY, options, settings.duty)
         self.failure = result.failure
@@ -219,16 +220,17 @@ class Services:
     def _select_items(self, keys: Sequence[str] | None) -> list[declared_keys.ModuleItem]:
         settings = self._settings
         if keys is None:
-            return declared_keys.select(self._list_declared(), "key_services", settings.issuer, settings.has_tasks)
+            has_listeners = settings.has_tasks or self.has_handler
+            return declared_keys.select(self._list_declared(), "key_services", settings.issuer, has_listeners)
         wanted = set(keys)
         selected = [item for item in self._list_declared() if item.key in wanted]
         return declared_keys.select(selected, "key_services", settings.issuer, True)
 
-    def _run_user_tasks(self, switched: Sequence[Mapping[str, Any]], runs_handlers: bool) -> str | None:
+    def _run_user_tasks(self, switched: Sequence[Mapping[str, Any]]) -> str | None:
         """Run the user's notify tasks and handlers, if there are any. Return why they have failed, or None."""
-        if not (runs_handlers or (self._settings.has_tasks and switched)):
+        if not (switched and (self._settings.has_tasks or self.has_handler)):
             return None
-        ticket = self._run.send(kinds.Notify(switched=switched, runs_handlers=runs_handlers))
+        ticket = self._run.send(kinds.Notify(switched=switched, runs_handlers=self.has_handler))
         self._run.owes_notification = True
         self._run.wait()
         self._run.owes_notification = False

@@ -17,7 +17,6 @@ from ....module_utils._base.messages import Message
 from ....module_utils._pki.ca import trusted_cas
 from ..._certificates import listed_roots
 from ..._certificates.issuer_kinds import registry
-from ..._certificates.issuer_kinds.issuer import IssuerContext
 from ..._lifecycle.trust import trust_lists
 from .people_run import PeopleRun
 
@@ -52,7 +51,6 @@ def _read_listed(run: PeopleRun) -> list[str]:
 
 def _ask_issuers(run: PeopleRun) -> list[str]:
     host = run.host
-    context = IssuerContext(host.vault, host.playbook_dir, host.connection.call)
     asked = []
     certificates = []
     for entry in run.settings.entries.values():
@@ -61,7 +59,7 @@ def _ask_issuers(run: PeopleRun) -> list[str]:
             continue
         asked.append(issuer)
         try:
-            certificates += trusted_cas.load(registry.load(issuer).fetch_ca_certificates(context))
+            certificates += trusted_cas.load(registry.load(issuer).fetch_ca_certificates(host.playbook_dir, host.vault))
         except KeyopsError as error:
             cause = f"{entry.name}: the issuer has not supplied its root for people's pages: {error.cause}"
             messages.report(Message("people-root-not-read", cause, error.remedy, place=entry.name))

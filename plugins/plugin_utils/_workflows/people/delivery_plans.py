@@ -29,6 +29,7 @@ _LONGEST_RUN = datetime.timedelta(days=1)
 _UNUSABLE = frozenset(check for check in Check if check.for_person is ForPerson.UNUSABLE)
 _DUE = frozenset(check for check in Check if check.for_person is ForPerson.DUE)
 _MOVE_TO_ISSUER = frozenset(check for check in Check if check.for_person is ForPerson.MOVE_TO_ISSUER)
+_SELECTED = frozenset(check for check in Check if check.for_person is ForPerson.SELECTED)
 
 
 def observe(person: Person, observed: Observed) -> Person:
@@ -342,7 +343,8 @@ def _is_due(key: DeliveredKey, reasons: Sequence[Reason], observed: Observed) ->
     """Return whether a usable key is replaced. A person must import each file, so a new issuer alone is no cause."""
     helpful = {reason.check for reason in reasons if not reason.futility}
     has_expired = key.not_after <= observed.timestamp
-    return has_expired or not helpful.isdisjoint(_DUE) or helpful >= _MOVE_TO_ISSUER
+    is_moved = bool(helpful & _MOVE_TO_ISSUER) and bool(helpful & _SELECTED)
+    return has_expired or not helpful.isdisjoint(_DUE) or is_moved
 
 
 def _explain_missing_key(person: Person) -> Cause:

@@ -13,6 +13,7 @@ from ....module_utils._base import remedies
 from ....module_utils._base.formats.names import escape_controls, join_first
 from ....module_utils._protocol import _people_keys as protocol
 from ..._ansible.failures import Failure
+from ..._certificates.due_reasons import Check
 from ..._oversight.status import delivery_steps
 from ..._state.ledger.commands import format_command, format_variable
 from ..._state.ledger.person import FOR_DEVICES, Cause, Delivery, Person
@@ -122,9 +123,12 @@ def format_lines(run: PeopleRun) -> list[str]:
             f"No longer listed, and nothing is revoked ({len(vanished)}): {join_first(vanished, _MAX_NAMED_PEOPLE)}"
         )
     lines += _describe_left_out(run)
-    former = unfit_keys.list_with_former_ca(run)
-    if former:
-        lines.append(f"With certificates of a former CA ({len(former)}): {join_first(former, _MAX_NAMED_PEOPLE)}")
+    former = unfit_keys.list_keeping(run, Check.ISSUER_CHANGED)
+    edited = unfit_keys.list_keeping(run, Check.TERMS_CHANGED)
+    for origin, names in (("of a former CA", former), ("from before an edit of their issuer", edited)):
+        if names:
+            lines.append(f"With certificates {origin} ({len(names)}): {join_first(names, _MAX_NAMED_PEOPLE)}")
+    if former or edited:
         lines.append(f"To move them before they are due, run: {delivery_steps.format_move(run.host.inventory)}")
     lines += row_changes.describe_held(run.plan.changes, run.observed.people)
     lines += run.progress["instructions"]

@@ -20,7 +20,7 @@ from ....module_utils._base.formats.names import join_first
 from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import Remedy, offer
 from ..._ansible.managed_host import ManagedHost
-from ..._certificates import delivered_keys, due_reasons
+from ..._certificates import delivered_keys, due_reasons, order_terms
 from ..._certificates.due_reasons import Check, Reason
 from ..._certificates.issuer_kinds import registry
 from ..._certificates.key_facts import Criteria
@@ -40,10 +40,14 @@ def add_facts(host: ManagedHost, settings: Settings, observed: Observed) -> Obse
     """Return the observed state with the entries' issuers and the defects of the keys' archives."""
     issuers = {}
     expiries = {}
+    recorded = entry_issuers.read(host.required_vault).get(host.name, {})
     for name, entry in settings.entries.items():
         issuer = registry.load(entry.get_issuer(settings.issuer))
         ca = issuer.find_present_ca(host.playbook_dir, host.required_vault)
-        issuers[name] = EntryIssuer(issuer.identify(), ca.ca_id if ca else "")
+        terms = issuer.list_terms()
+        former = recorded.get(name, EntryIssuer())
+        edited = {**former.edited, **dict.fromkeys(order_terms.list_changed(former.terms, terms), observed.timestamp)}
+        issuers[name] = EntryIssuer(issuer.identify(), ca.ca_id if ca else "", terms, edited)
         if ca:
             expiries[name] = times.parse(ca.not_after)
 
@@ -108,9 +112,9 @@ def describe_cas(observed: Observed) -> dict[str, str]:
     return {facts.issuers[entry].ca_id: times.format_time(end) for entry, end in facts.issuer_expiries.items()}
 
 
-def list_with_former_ca(run: PeopleRun) -> list[str]:
-    """Return the IDs of the people who keep a certificate that is not from its entry's issuer."""
-    return sorted({person_id for person_id, _reason in _list_remaining(run, Check.ISSUER_CHANGED)})
+def list_keeping(run: PeopleRun, check: Check) -> list[str]:
+    """Return the IDs of the people who keep a key that fails a check."""
+    return sorted({person_id for person_id, _reason in _list_remaining(run, check)})
 
 
 def _list_remaining(run: PeopleRun, check: Check) -> Iterator[tuple[str, Reason]]:

@@ -25,6 +25,7 @@ from ..._items import declarations, typed
 from ..._items.declarations import Declaration
 from ..._lifecycle.declaration import required_archives
 from ..._lifecycle.operations import archiving, hsm_sharers
+from ..._lifecycle.provisioning import unnamed_servers
 from ..._policy import policy_enforcement, policy_loading
 from . import item_checks, people_checks
 from .findings import Findings, RunOnce
@@ -114,6 +115,7 @@ class HostChecks:
 
         self._check_items(host, policy)
         _check_paths(host)
+        _check_servers(host, has_listeners="keyops_rotation_notify" in variables)
         _check_archiving(host, policy)
         self._check_people(host, policy)
         usages = sorted({str(item.usage) for item in host.declarations if item.is_archived} | host.people_usages)
@@ -282,6 +284,12 @@ def _check_paths(host: CheckedHost) -> None:
     ]
     for _claim, error in own_files.find_conflicts(claims, keys):
         host.findings.add_mistake("keyops_keys", str(error))
+
+
+def _check_servers(host: CheckedHost, has_listeners: bool) -> None:
+    """Warn of the TLS servers that nothing would tell of a renewal. Only a run can see a play's handlers."""
+    keys = [item.key for item in host.declarations if unnamed_servers.is_unnamed(item, has_listeners)]
+    host.findings.add_doubts([f"{key}: {unnamed_servers.WARNING}" for key in keys], is_strict=False)
 
 
 def _check_archiving(host: CheckedHost, policy: object) -> None:

@@ -91,7 +91,7 @@ def _find_difference(step: Transition, host: Host, item: dict) -> str | None:
 
     certificate = _read_leaf(step.after, item.get("certificate"))
     if certificate is None:
-        return "has no certificate" if "request" in item else None
+        return "has no certificate" if "request" in item and item.get("issuer") is not False else None
     if pki.compute_key_id(certificate.public_key()) != key.key_id:
         return "has another key's certificate"
     if "algorithm" in item and _name_algorithm(certificate.public_key()) != item["algorithm"].replace("-", ""):

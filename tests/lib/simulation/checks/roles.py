@@ -69,7 +69,8 @@ def _list_items_of_play(step: Transition) -> Iterator[tuple[Host, dict]]:
 def _is_kept_for_another_tool(step: Transition, item: dict) -> bool:
     path = item["certificate"]
     is_unchanged = step.after.files.get(path) == step.before.files.get(path)
-    return is_unchanged and f"{path}: another tool installed this certificate" in step.outcome.screen
+    openings = (f"{path}: another tool installed this certificate", f"{item['key']}: another tool installed its")
+    return is_unchanged and any(opening in step.outcome.screen for opening in openings)
 
 
 def _is_delivered(step: Transition, host: Host, item: dict) -> bool:

@@ -28,6 +28,7 @@ OPTIONS = {
     "extended_key_usage": [],
     "certificate_authority": False,
     "require_receipt": True,
+    "former_path": None,
     "mode": None,
     "owner": None,
     "group": None,

@@ -34,10 +34,10 @@ VALUES = {
 }
 #: Suboptions that are not copied from an item, with their source.
 NOT_FROM_ITEM = {
-    "csr": {"mode": "request", "owner": "request", "group": "request"},
+    "csr": {"mode": "request", "owner": "request", "group": "request", "former_path": "rotation_dir"},
     "private_key": {"certificate_authority": "purpose"},
     "key_archive": {"_matched_by": "match"},
-    "key_rotation": {"acme": "issuer"},
+    "key_rotation": {"acme": "issuer", "keep_ca": "issuer"},
     "key_services": {"search": "purpose"},
     "key_recovery": {"key_id": "the vault"},
     "recovery_request": {"key_id": "the vault"},

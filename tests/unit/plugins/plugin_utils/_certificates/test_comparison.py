@@ -21,8 +21,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.messages im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.certification import refused_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca import trusted_cas
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import csr_profiles
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued, listed_roots, replacements
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.replacements import TrustedRoots
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
+    ca_moves,
+    issued,
+    listed_roots,
+    replacements,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.ca_moves import Move
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.replacements import Standing, TrustedRoots
 
 BOTH_NAMES = "subjectAltName=DNS:www.example.com,DNS:shop.example.com"
 ONE_NAME = "subjectAltName=DNS:www.example.com"
@@ -90,6 +96,67 @@ def test_roots_are_compared_only_if_the_certificate_in_use_is_under_them(pki):
     assert list_losses(new, pki.issue(), pki.roots) == {"certificate-outside-trusted-roots": True}
     assert list_losses(new, pki.issue(ca="other"), pki.roots) == {}
     assert list_losses(pki.offer(pki.issue(ca="sub2")), pki.issue(), pki.roots) == {}
+
+
+@pytest.fixture(name="public_root")
+def _public_root(pki, monkeypatch):
+    """Make the first root the controller's only system root."""
+    monkeypatch.setenv("SSL_CERT_FILE", str(pki.cas["root"].certificate))
+
+
+@pytest.mark.usefixtures("public_root")
+def test_public_trust_is_compared_and_intermediates_are_not(pki):
+    in_use = pki.issue(BOTH_NAMES)
+    untrusted = pki.offer(pki.issue(BOTH_NAMES, ca="other"))
+    assert list_losses(pki.offer(pki.issue(BOTH_NAMES, ca="sub2")), in_use) == {}
+    assert list_losses(untrusted, in_use) == {"certificate-outside-trusted-roots": True}
+    assert list_losses(replace(untrusted, move=Move.ORDERED), in_use) == {}
+    assert list_losses(pki.offer(in_use), untrusted.certificate) == {}
+
+
+@pytest.mark.usefixtures("public_root")
+def test_only_a_loss_of_trust_is_refused_in_the_last_days(pki):
+    def is_refused(new, standing):
+        defects = replacements.compare(pki.offer(new), pki.issue(BOTH_NAMES), TrustedRoots())
+        return replacements.find_refusal(defects, True, standing) is not None
+
+    untrusted = pki.issue(BOTH_NAMES, ca="other")
+    assert is_refused(untrusted, Standing.EXPIRES_SOON) and not is_refused(untrusted, Standing.CANNOT_STAY)
+    assert not is_refused(pki.issue(ONE_NAME), Standing.EXPIRES_SOON)
+
+
+def test_the_default_issuer_needs_the_same_ca_or_public_trust(pki, monkeypatch, tmp_path):
+    def is_kept(ca, issuer_id):
+        new = replace(pki.offer(pki.issue(BOTH_NAMES, ca=ca)), move=Move.FORBIDDEN, issuer_id=issuer_id)
+        return "foreign-certificate-kept" in list_losses(new, pki.issue(BOTH_NAMES))
+
+    assert is_kept("other", "acme https://ca") and not is_kept("sub2", "acme https://ca")
+
+    roots = tmp_path / "roots.pem"
+    roots.write_text(pki.cas["root"].certificate.read_text() + pki.cas["other"].certificate.read_text())
+    monkeypatch.setenv("SSL_CERT_FILE", str(roots))
+    assert not is_kept("other", "acme https://ca")
+    assert is_kept("other", "authority 3fa9")  # a company's own root is often among the controller's
+
+
+@pytest.mark.parametrize(
+    ("installed", "wanted", "keeps_ca", "move"),
+    [
+        ("", "acme a", True, Move.FORBIDDEN),
+        ("", "acme a", False, Move.ORDERED),
+        ("acme b", "acme a", True, Move.ORDERED),
+        ("acme a", "acme a", False, Move.NOT_ORDERED),
+        ("acme a", None, False, Move.NOT_ORDERED),
+    ],
+)
+def test_an_own_or_changed_issuer_orders_a_move(installed, wanted, keeps_ca, move):
+    assert ca_moves.classify(installed, wanted, keeps_ca) is move
+
+
+def test_without_a_csr_the_names_in_use_are_required(pki):
+    supplied = replace(pki.offer(pki.issue(ONE_NAME)), requested=None)
+    assert list_losses(supplied, pki.issue(BOTH_NAMES)) == {"certificate-lacks-names": True}
+    assert list_losses(supplied, pki.issue(ONE_NAME)) == {}
 
 
 def test_a_root_on_a_host_is_recognized_by_its_key_identifier(pki):

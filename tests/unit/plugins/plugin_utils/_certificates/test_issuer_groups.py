@@ -39,7 +39,10 @@ def test_the_host_s_issuer_is_for_all_that_have_a_request_and_name_no_other() ->
         "certificate": "/a.pem",
         "usage": "authentication",
         "issuer_id": "",
+        "keep_ca": True,
+        "terms": {"days": "365", "crl_url": "", "ca_issuers_url": "", "ocsp_url": ""},
     }
+    assert "keep_ca" not in second["certificates"][0]
     assert first["certificates"][1]["passphrase"] == "secret"
     assert [wanted["certificate"] for wanted in second["certificates"]] == ["/b.pem"]
     assert by_issuer(keys[:1], {}) == [] and by_issuer([], AUTHORITY) == []

@@ -228,7 +228,10 @@ def test_a_placeholder_is_a_problem_and_only_replaced_with_a_purpose(bench, acti
         options["keys"] = [declare_short(bench, "tls_server")]
 
     problem_ends.check(
-        "kept-placeholder", lambda added: bench.judge(action, options, added), "given the key a purpose", add_purpose
+        "foreign-certificate-kept",
+        lambda added: bench.judge(action, options, added),
+        "given the key a purpose",
+        add_purpose,
     )
     verify(item, bench.issuer["authority"])
     if action == "provision":

@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, mldsa
 from issuers import authorities
 from issuers.authorities import CaFiles, authority, signed_by_openssl, verify_with_openssl
 from issuers.scripted_acme import run_module
-from plays import host_side, problem_ends, story
+from plays import host_side, story
 from rotation.renewing import Roles
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import IssuerRefused, KeyopsError
@@ -264,21 +264,18 @@ def encode_like_java_8(text: str, ca: CaFiles) -> str:
 
 
 @pytest.mark.parametrize("part", ["leaf", "chain"])
-def test_a_certificate_from_java_8_is_replaced_only_on_request(web: Web, part: str) -> None:
+def test_a_certificate_from_java_8_stays_and_can_be_replaced(web: Web, part: str) -> None:
     web.provision()
     text = encode_like_java_8(web.certificate.read_text(), web.ca)
     if part == "chain":
         text = web.certificate.read_text() + encode_like_java_8(web.ca.certificate.read_text(), web.ca)
     web.certificate.write_text(text)
 
-    def replace_key(problem: problem_ends.Problem) -> None:
-        assert f"issuer: false and certificate: {web.certificate} in its item" in " ".join(problem.lines)
-        web.rotate()
-        assert web.certificate.read_text() == text
-        web.rotate(force=True)
-
-    run = problem_ends.call(web.provision)
-    problem_ends.check("uncompared-certificate", run, "keyops_rotate_key_ids=", replace_key)
+    web.provision()
+    web.rotate()
+    assert web.certificate.read_text() == text
+    web.rotate(force=True)
+    assert web.certificate.read_text() != text
 
 
 def test_a_certificate_from_java_8_does_not_stop_other_revocations(web: Web, tmp_path: Path) -> None:

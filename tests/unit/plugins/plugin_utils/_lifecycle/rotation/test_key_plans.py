@@ -114,7 +114,13 @@ def test_a_key_that_stays_gets_only_a_certificate():
     reusing = replace(OPTIONS, reuse_key=True)
     assert plan(facts(), 60, reusing).step is NextStep.CERTIFY
     assert plan(facts(), 60, reusing, key_ids=frozenset({"old"})).step is NextStep.PREPARE
-    assert "lacks request or issuer" in str(plan(facts(), 60, replace(reusing, can_certify=False)).problem)
+
+
+def test_a_key_that_only_the_operator_can_renew_fails_once_it_is_overdue():
+    manual = replace(OPTIONS, reuse_key=True, can_certify=False)
+    due = plan(facts(), 60, manual)
+    assert due.problem is None and [message.id for message in due.messages] == ["renewal-is-due"]
+    assert "lacks request or issuer" in str(plan(facts(), 80, manual).problem)
 
 
 def test_a_key_may_wait_for_a_manual_certificate_but_not_beside_that_of_another_key():

@@ -152,7 +152,7 @@ def test_rotate_is_no_remedy_if_the_ca_expires_too(audit, tmp_path):
 def test_a_shared_decryption_key_gets_the_refusal_as_its_remedy(audit):
     key = made.new_key()
     hosts = {name: build_host(-80, 2, key=key, usage="key_agreement") for name in ("web1", "web2")}
-    result = audit(hosts, declared=dict.fromkeys(hosts, (ITEM,)), renewal=WITH_ISSUER)
+    result = audit(hosts, declared=dict.fromkeys(hosts, ({**ITEM, "reuse_key": False},)), renewal=WITH_ISSUER)
     assert all("split_shared" in row["remedy"] for row in select(result)) and len(select(result)) == 2
 
 

@@ -25,7 +25,8 @@ def test_only_exposed_and_unrecoverable_keys_are_unusable():
 
 def test_a_key_is_due_only_for_expiry_or_a_requested_move_to_a_new_issuer():
     for checks in combinations_with_replacement(Check, 2):
-        expected = Check.EXPIRY in checks or set(checks) == {Check.ISSUER_CHANGED, Check.GENERATED_BEFORE}
+        is_moved = Check.GENERATED_BEFORE in checks and bool({Check.ISSUER_CHANGED, Check.TERMS_CHANGED} & {*checks})
+        expected = Check.EXPIRY in checks or is_moved
         assert delivery_plans._is_due(KEY, [Reason(check, "") for check in checks], OBSERVED) == expected, checks
 
 
