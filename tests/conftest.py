@@ -19,7 +19,7 @@ from harness import environment
 
 environment.enter()  # first, because Ansible and the prerequisites read the environment on import
 
-from harness import deprecations_plugin, prerequisites_plugin, soak, tiers_plugin
+from harness import deprecations_plugin, loopback, prerequisites_plugin, soak, tiers_plugin
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import ssh
@@ -32,7 +32,8 @@ def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_configure(config: pytest.Config) -> None:
-    """Seed Hypothesis, whose plugin reads this option afterwards, and turn off its limits on wall time."""
+    """Keep HTTP on loopback. Seed Hypothesis, whose plugin reads this afterwards, and turn off its time limits."""
+    loopback.install()
     config.option.hypothesis_seed = config.option.hypothesis_seed or soak.SEED
     too_slow = [hypothesis.HealthCheck.too_slow]
     hypothesis.settings.register_profile("keyops", hypothesis.settings(), deadline=None, suppress_health_check=too_slow)

@@ -55,8 +55,9 @@ def serve_people(shell: Shell, root: Path) -> None:
         "ansible_python_interpreter": "{{ ansible_playbook_python }}",
         "keyops_state_dir": str(root / "station"),
     }
-    # The page requires a CRL, which the tutorial's CA does not name.
-    inventory["all"]["vars"]["keyops_issuer"]["authority"]["crl_url"] = "http://pki.example.com/{key_id}.crl"
+    # The page requires a CRL, which the tutorial's CA does not name. This shell lacks the guard of with-env, and no
+    # server can listen on port 0.
+    inventory["all"]["vars"]["keyops_issuer"]["authority"]["crl_url"] = "http://127.0.0.1:0/{key_id}.crl"
     (root / "inventory.yml").write_text(yaml.safe_dump(inventory))
 
     def approve(_request_id: str) -> None:
