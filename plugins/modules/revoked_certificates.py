@@ -13,8 +13,8 @@ short_description: Revoke certificates with a CA's key, and keep its CRL current
 version_added: 1.0.0
 description:
   - Runs on the host that has the CA's key, in a file or on a PKCS#11 token. Delegate the task to that host.
-  - Revokes any certificate that the CA has signed, recorded or not, and writes C(crl.pem) and C(crl.der). Publishing
-    them is up to you.
+  - Revokes any certificate that the CA has signed, recorded or not, and writes C(crl.pem) and C(crl.der). The playbook
+    C(apply) publishes the CRL if the CA's issuer has the option C(crl_directory).
   - For O(reason=keyCompromise), it also revokes its recorded certificates of the same keys, even if it has issued
     none of the given ones.
   - Without O(certificates) it refreshes the CRL if that is due.
@@ -162,7 +162,7 @@ def main() -> None:
     # Imported here, because the controller imports this file only for its argument spec.
     from ..module_utils._tasks import revoked_certificates
 
-    run_module(ARGUMENT_SPEC, revoked_certificates.run)
+    run_module(ARGUMENT_SPEC, revoked_certificates.dispatch)
 
 
 if __name__ == "__main__":

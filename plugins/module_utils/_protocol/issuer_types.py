@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from typing import TypedDict
 
+from .common import MessageRow
+
 
 class AcmeSettings(TypedDict):
     """The option ``acme``."""
@@ -63,6 +65,8 @@ class _RecordedRevocation(TypedDict, total=False):
     recorded: bool
     #: The path of the CRL that lists the certificate, on the CA's machine. Merged rows and a former key's have it.
     crl: str
+    #: The problems of the published CRLs after the revocation. Only the routine revoke adds them.
+    stale_crls: list[MessageRow]
     #: The paths of further CRLs to publish, such as those that list other certificates of a stolen key.
     other_crls: list[str]
     #: The steps of the remedy in ``problem``, if it has any.

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import TypedDict
 
+from .common import ErrorRow
 from .issuer_types import CaOptions, RevocationRow
 from .revocation_notes import Notes
 from .step import Step
@@ -75,3 +76,31 @@ class StartedRecords(TypedDict):
 
 #: The relay from the host is ``NOTES_NEEDED``, ``BANS_NEEDED``, or the error class to report if a row has failed.
 REVOKE: Step[Notes | None, str, RevocationRow] = Step(None)
+#: The same, and returns ``full_copy``: a ``ReportedCopy`` with the CA's CRLs, or None if one is damaged.
+REVOKE_AND_COPY: Step[Notes | None, str, RevocationRow] = Step("revoke_and_copy")
+
+
+class PublicationRequest(TypedDict):
+    """The CRLs that belong in a directory."""
+
+    directory: str
+    #: By file name, each CRL in PEM.
+    crls: dict[str, str]
+    #: The PEM certificates of the keys whose CRLs may be replaced before they expire.
+    signers: list[str]
+    #: The serial numbers that a new CRL may omit.
+    expired_serials: list[str]
+
+
+class PublishedRow(TypedDict):
+    """What has happened to one file."""
+
+    name: str
+    changed: bool
+    error: ErrorRow | None
+    #: The serial numbers for which the file was not replaced.
+    lost_serials: list[str]
+
+
+#: Runs on the host of ``crl_directory``, and uses none of the module's options.
+PUBLISH: Step[PublicationRequest, None, PublishedRow] = Step("publish")

@@ -32,7 +32,7 @@ from .._base.errors import (
 from .._base.formats import canonical, times, x509_loading
 from .._base.formats.serial_numbers import SerialNumber
 from .._base.fs import safe_files
-from .._base.host_task import FlowResult, HostTask
+from .._base.host_task import AnyFlowResult, FlowResult, HostTask
 from .._lifecycle.certification import former_ca_keys
 from .._lifecycle.key_access import personal_keys
 from .._pki.ca import (
@@ -64,6 +64,15 @@ class _CrlWithheld(KeyopsError):
     """The revocations are recorded, but no CRL is signed."""
 
 
+def dispatch(task: HostTask[protocol.Options]) -> AnyFlowResult:
+    """Run the step that the controller requests."""
+    if task.step == protocol.PUBLISH.name:
+        from .._pki.ca import crl_publication
+
+        return crl_publication.publish(task.read_relay(protocol.PUBLISH), task.check_mode)
+    return run(task)
+
+
 def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
     """Revoke those of the given certificates that this CA issued, and update its CRL."""
     certificates = read_certificates(task.params["certificates"]) if task.step != protocol.COPY.name else []
@@ -93,11 +102,23 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
         extra["missing_records"] = records.path
     if days is not None or task.params.get("offline"):
         extra["ca_copy"] = ca_copy.build(task.params, ca)
+    if task.step == protocol.REVOKE_AND_COPY.name:
+        extra["full_copy"] = _build_full_copy(task.params, ca)
     notes = task.read_relay(protocol.REVOKE)
     if notes and notes.get("lists_revoked"):
         extra["revoked_keys"] = records.read_revoked_keys()
         extra["ca_chain"] = ca.encode_chain()  # both are for the address book
     return replace(outcome, extra=extra)
+
+
+def _build_full_copy(params: protocol.Options, ca: CertificateAuthority) -> protocol.ReportedCopy | None:
+    """Return the CA's certificates and CRLs, or None if one is unreadable. The step ``COPY`` then reports why."""
+    with_crls: protocol.Options = {**params, "offline": True}
+    try:
+        with messages.hold():  # the renewal has reported on the CA's files
+            return ca_copy.build(with_crls, ca)
+    except KeyopsError:
+        return None
 
 
 def _process_certificates(

@@ -60,6 +60,11 @@ class PlayAccess:
     has_listener: bool = False
     _results: list[TaskResult] = field(default_factory=list, repr=False)
 
+    @property
+    def has_changed(self) -> bool:
+        """Whether a module that the task has run has reported a change."""
+        return any(result.get("changed") for result in self._results)
+
     def run_module(
         self, name: str, options: Mapping[str, Any], entry: Entry | None = None, fails_if_unreachable: bool = False
     ) -> TaskResult:

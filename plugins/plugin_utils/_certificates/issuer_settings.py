@@ -36,9 +36,9 @@ def read_ca_options(
     settings: Mapping[str, Any], playbook_dir: str, csrs: Sequence[str] = (), is_used: bool = False
 ) -> Options:
     """Return the options of signed_certificates for a CA on the controller. See ``read_options``."""
-    validated = read_options(
-        option_specs.SIGNING_CA, {**settings, "requests": list(csrs), "on_refusal": "skip"}, is_used
-    )
+    options = {**settings, "requests": list(csrs), "on_refusal": "skip"}
+    options.pop("crl_directory", None)  # it belongs to the issuer alone
+    validated = read_options(option_specs.SIGNING_CA, options, is_used)
     params = cast(Options, validated)
     if params["certificate"]:
         params["certificate"] = controller_paths.resolve_near_playbook(params["certificate"], playbook_dir)

@@ -50,13 +50,13 @@ def run(task: _Task, lists_revoked: bool = False, publishes_crl: bool = False) -
     """Revoke certificates on the CA's host. Raise HostFailed, with ``results``, if any revocation failed.
 
     With ``lists_revoked``, the rest of the run learns all that the CA has revoked. With ``publishes_crl``, its
-    issuer has a ``crl_url``, so the loss of its records is a problem.
+    issuer has a ``crl_url``, so the loss of its records is a problem, and the result has ``full_copy``.
     """
 
     def call(notes: Notes | None) -> HostReply[str, RevocationRow]:
         if notes and lists_revoked:
             notes = {**notes, "lists_revoked": True}
-        return task.call(protocol.REVOKE, notes)
+        return task.call(protocol.REVOKE_AND_COPY if publishes_crl else protocol.REVOKE, notes)
 
     certificates = read_certificates(task.params["certificates"])
     digest = revocation_notes.compute_digest(task.vault)

@@ -14,6 +14,7 @@ from __future__ import annotations
 import base64
 import datetime
 import os
+from typing import TYPE_CHECKING
 
 from ..._base.errors import FormatError, KeyopsError
 from ..._base.formats import lead_times, times
@@ -21,6 +22,9 @@ from ..._protocol.revoked_certificates import CaDates, StartedRecords
 from ..keys import der
 from .authority import CertificateAuthority
 from .ca_records import CRL_DER, CRL_PEM, Records
+
+if TYPE_CHECKING:
+    from ..._protocol.key_services import CrlDates
 
 _OFFLINE_LEAD_TIME = datetime.timedelta(days=60)
 _HEAD_SIZE = 4096
@@ -40,7 +44,7 @@ def compute_ceremony_overdue_time(due_time: datetime.datetime, end: datetime.dat
     return end - min(end - due_time, _OFFLINE_LEAD_TIME) / 2
 
 
-def is_overdue(dates: CaDates, is_offline: bool) -> bool:
+def is_overdue(dates: CaDates | CrlDates, is_offline: bool) -> bool:
     """Return whether a CA has a CRL that it should have renewed by now."""
     if not dates["next_update"]:
         return False

@@ -13,7 +13,7 @@ from __future__ import annotations
 import datetime
 import json
 import os
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from functools import lru_cache
 from typing import ClassVar
 
@@ -36,6 +36,7 @@ from ..._ansible import named_hosts
 from ..._state.vault.contract import Vault
 from .. import absent_cas, ca_lineages, issuer_settings, new_ca_keys, present_cas, reported_chains
 from ..present_cas import PresentCa
+from ..published_crls import publications
 from . import authority_checks, authority_crls
 from .issuer import CheckContext, CrlContext, Issuer, IssuerContext, IssuerStatus
 
@@ -51,21 +52,20 @@ class _Settings(present_cas.CaLocation, total=False):
     """The settings that this class reads before their values are validated."""
 
     crl_url: object
+    crl_directory: object
     ocsp_url: object
 
 
 class AuthorityIssuer(Issuer):
-    """Its settings are those of the module signed_certificates, and the CA's ``host``."""
+    """Its settings are those of the module signed_certificates, the CA's ``host``, and ``crl_directory``."""
 
     settings: _Settings
 
     kind = "authority"
     copies_ca_limits = True
-    revocation_source_remedy = (
-        "Set issuer.authority.crl_url and publish the CRL there, or set it to false to do without"
-    )
+    revocation_source_remedy = "Set issuer.authority.crl_url and crl_directory, or set crl_url to false to do without"
     lifetime_remedy = "Set issuer.authority.days to 365 or more, and renew the CA if it expires sooner"
-    options: ClassVar[ArgumentSpec] = {**_SIGNING_OPTIONS, "host": {"type": "str"}}
+    options: ClassVar[ArgumentSpec] = {**_SIGNING_OPTIONS, "host": {"type": "str"}, **publications.OPTION}
     has_own_records = True
     relies_on_challenge = True
 
@@ -90,6 +90,10 @@ class AuthorityIssuer(Issuer):
             return f"authority {_read_key_id(content, path)[:16]}"
         except KeyopsError:  # signed_certificates reports it when there is something to sign
             return ""
+
+    def validate(self, key: str) -> None:
+        super().validate(key)
+        publications.read(self.settings)
 
     def check(self, context: CheckContext) -> None:
         self._check(context, self._is_at_hand)
@@ -180,10 +184,18 @@ class AuthorityIssuer(Issuer):
 
     def check_host(self, hosts: Collection[str]) -> list[Message]:
         """Only warn, because Ansible may still reach the host by that name."""
-        host = self.settings.get("host")
-        if host is None or not hosts or host in hosts or named_hosts.is_controller(host):
-            return []
-        return [Message("unknown-ca-host", f"issuer.authority.host: {named_hosts.describe_absent(str(host))}")]
+        directory = self.settings.get("crl_directory")
+        named = {
+            "host": self.settings.get("host"),
+            "crl_directory.host": directory.get("host") if isinstance(directory, Mapping) else None,
+        }
+        found = []
+        for option, host in named.items():
+            if host is None or not hosts or host in hosts or named_hosts.is_controller(host):
+                continue
+            cause = f"issuer.authority.{option}: {named_hosts.describe_absent(str(host))}"
+            found.append(Message("unknown-ca-host", cause))
+        return found
 
     def inspect(self, playbook_dir: str, now: datetime.datetime) -> IssuerStatus:
         if "host" in self.settings:

@@ -31,6 +31,22 @@ ENTRIES: tuple[Entry, ...] = (
         "Restore the records, or sign a new CRL from the last published one with `revoked_certificates`",
     ),
     Entry(
+        "stale-published-crl",
+        Kind.PROBLEM,
+        "The CRL at a `crl_url` lacks a revocation or is overdue, or the first one could not be written to "
+        "`crl_directory`",
+        "Set `crl_directory`, have the URL serve that directory, and run again. The `place` is the URL",
+        is_about_host=False,
+    ),
+    Entry(
+        "unconfirmed-published-crl",
+        Kind.ADVICE,
+        "A CRL was not written to `crl_directory`, or its `crl_url` gives none, but no CRL that was seen there is "
+        "overdue",
+        _CORRECT_CAUSE,
+        is_about_host=False,
+    ),
+    Entry(
         "unwritable-ca-records",
         Kind.REFUSAL,
         "A CA cannot write its records, so it could not revoke. It issues no first certificate, but still renews",

@@ -23,6 +23,7 @@ if TYPE_CHECKING:  # a run loads only the modules that it calls
         requester_certificate,
     )
     from ....module_utils._protocol.issuer_types import IssuedRow, RevocationRow
+    from ..._certificates.published_crls.publishing import CaCrls, Checked, Written
     from ..._certificates.revocation_offers import Offer
     from ..._certificates.revocation_outcomes import RevokedValues
     from ..._lifecycle.declaration.own_requests import RequestedValues
@@ -253,3 +254,6 @@ REVOKE_AT_ENGINE: Call[EngineOptions, RevokedValues] = Call("vault_revocation")
 UPDATE_CRL: Call[CrlOptions, RevokedValues] = Call("revoked_certificates")
 READ_TRUST: Call[CrlOptions, ReportValues] = Call("revoked_certificates")
 RENEW_NEEDED_CRL: Call[CrlOptions, NeededCrlValues] = Call("revoked_certificates")
+READ_CRLS: Call[CrlOptions, CaCrls] = Call("revoked_certificates")
+WRITE_CRLS: Call[CrlOptions, Written] = Call("revoked_certificates")
+CHECK_CRLS: Call[CrlOptions, Checked] = Call("revoked_certificates")

@@ -18,16 +18,19 @@ from typing import TYPE_CHECKING, Any, ClassVar, TypedDict
 from ....module_utils._base import messages
 from ....module_utils._base.errors import HostError
 from ....module_utils._base.messages import Message
+from ..._ansible import run_files, run_notes
 from ..._ansible.ca_inventory import InventoryCa
 from ..._ansible.failures import Failure
 from ..._ansible.module_calls import CallResult
 from ..._certificates import ca_dependants
+from ..._certificates.published_crls.publications import Publication
 from . import calls
 from .errand import Answer, CaErrand, HostErrand, Supplies
 
 if TYPE_CHECKING:
     from ....module_utils._protocol import acme_order
     from ....module_utils._protocol.issuer_types import IssuedRow
+    from ..._certificates.published_crls.publishing import CaCrls, Written
     from ..._certificates.revocation_offers import Offer
     from ..._certificates.revocation_outcomes import RevokedValues
 
@@ -35,6 +38,8 @@ if TYPE_CHECKING:
 _CA_SETTINGS = ("key", "key_passphrase", "key_pin", "certificate", "records", "crl_days", "offline")
 #: Those that are options of signed_certificates.
 _SIGNING_SETTINGS = (*_CA_SETTINGS, "days", "extensions", "crl_url", "ca_issuers_url", "ocsp_url")
+#: The topic of the run's note that an errand has changed something, so that a CA may have signed a further CRL.
+CHANGES = "changes by errands"
 
 
 def _select_settings(supplies: Supplies, names: Sequence[str]) -> dict[str, Any]:
@@ -88,6 +93,7 @@ class RenewCrl(CaErrand[None]):
         dependants: The host's keys that may be due if a CA has changed.
         lists_revoked: Whether the reply must also show what the CA has revoked.
         publishes_crl: Whether an issuer with this CA has a ``crl_url``.
+        crls_name: The name of the run's file in which ``ReadCrls`` then finds the CA's CRLs.
     """
 
     has_common_answer: ClassVar[bool] = True
@@ -96,6 +102,7 @@ class RenewCrl(CaErrand[None]):
     dependants: Mapping[str, ca_dependants.Dependant]
     lists_revoked: bool = False
     publishes_crl: bool = False
+    crls_name: str = ""
 
     @classmethod
     def perform(cls, errands: Sequence[RenewCrl], supplies: Supplies) -> Sequence[Answer[None]]:
@@ -108,10 +115,70 @@ class RenewCrl(CaErrand[None]):
             revoked_certificates.renew_for_issuers, lists_revoked=lists_revoked, publishes_crl=publishes_crl
         )
         result = supplies.call(calls.UPDATE_CRL, options, _select_settings(supplies, _CA_SETTINGS), entry)
+        if publishes_crl and not result.failure:
+            crls_name = next(errand.crls_name for errand in errands if errand.publishes_crl)
+            run_files.write(crls_name, result.raw.get("full_copy", {}))  # an absent CA has returned none
         return [Answer(failure=result.failure)]
 
     def is_news(self, answer: Answer[None]) -> bool:
         return bool(answer.failure or ca_dependants.list_waiting(self.dependants, finished_level=0))
+
+
+def name_renewed_crls(scope: str, ca_name: str) -> str:
+    """Return the name of the run's file with what a CA has answered to ``RenewCrl``."""
+    return f"renewed CRLs {scope} {ca_name}"
+
+
+@dataclass(frozen=True, kw_only=True)
+class ReadCrls(CaErrand["CaCrls"]):
+    """Read the CRLs that a CA's URL must serve. The CA is not called if its answer to ``RenewCrl`` still holds.
+
+    Attributes:
+        publication: The fields of a ``Publication``.
+        crls_name: As in ``RenewCrl``.
+    """
+
+    publication: Mapping[str, Any]
+    crls_name: str
+
+    @classmethod
+    def perform(cls, errands: Sequence[ReadCrls], supplies: Supplies) -> Sequence[Answer[CaCrls]]:
+        from ..._certificates.published_crls import publishing
+
+        publication = Publication(**errands[0].publication)
+        known = None if run_notes.read(CHANGES) else run_files.read(errands[0].crls_name)
+        entry = partial(publishing.read, publication, known)
+        settings = {**publication.ca, **supplies.select_vault()}
+        result = supplies.call(calls.READ_CRLS, calls.CrlOptions(), settings, entry)
+        if result.failure:
+            return [Answer(failure=result.failure)] * len(errands)
+        crls = publishing.CaCrls(expected=result.values["expected"], signers=result.values["signers"])
+        return [Answer(crls)] * len(errands)
+
+
+@dataclass(frozen=True, kw_only=True)
+class WriteCrls(CaErrand["Written"]):
+    """Write a CA's CRLs to its ``crl_directory``. ``host`` is that of the directory.
+
+    Attributes:
+        publication: The fields of a ``Publication``.
+    """
+
+    publication: Mapping[str, Any]
+    crls: CaCrls
+
+    @classmethod
+    def perform(cls, errands: Sequence[WriteCrls], supplies: Supplies) -> Sequence[Answer[Written]]:
+        from ..._certificates.published_crls import publishing
+
+        publication = Publication(**errands[0].publication)
+        entry = partial(publishing.write, publication, errands[0].crls)
+        settings = {**publication.ca, **supplies.select_vault()}
+        result = supplies.call(calls.WRITE_CRLS, calls.CrlOptions(), settings, entry)
+        if result.failure:
+            return [Answer(failure=result.failure)] * len(errands)
+        written = publishing.Written(changed_urls=result.values["changed_urls"], failures=result.values["failures"])
+        return [Answer(written)] * len(errands)
 
 
 def describe_revocations(result: CallResult[RevokedValues]) -> RevokedValues:

@@ -25,6 +25,8 @@ TRUST = _MAX_LEVELS + 3
 SECOND_LOOK = TRUST + 1
 #: The distance between the same stage in two phases of a routine (``Run.begin_phase``).
 PHASE = SECOND_LOOK + 1
+#: All hosts have finished all their phases, so no CA signs a further CRL.
+PUBLICATION = 500 * PHASE
 #: All routines are finished, so a host can run its role's closing tasks, which may fail it.
 END = 1000 * PHASE
 

@@ -10,25 +10,30 @@
 4. If the renewals had to wait for all hosts' upkeep, write ``ca_file`` and ``crl_file``, and call applied_keys again.
 5. Run the errands of the renewals (renewals.py).
 6. Write ``ca_file`` and ``crl_file``, and notify the services that the renewals have not notified.
+7. Publish and check the issuers' CRLs (published_crls.py). One host does that for all that have the same issuer.
 
 A key's problem stops none of these steps for the other keys.
 """
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Mapping
+from functools import cached_property
 from typing import TYPE_CHECKING, Any, cast
 
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.messages import Message
 from ..._ansible import failures
 from ..._ansible.failures import Failure
-from ..._certificates import ca_lineages, due_dates
+from ..._ansible.lifecycle_action import HostUnreachable
+from ..._certificates import ca_lineages, due_dates, issuers
+from ..._certificates.published_crls import publications
 from ..._items import typed_times
 from ..._lifecycle.declaration import declared_keys
 from ..._lifecycle.rotation import key_results, rotation_results
 from ..errands import calls, order
-from . import role_calls, services
+from . import published_crls, role_calls, services
 from .apply_inputs import Inputs
 from .first_orders import FirstOrders
 from .host_work import HostWork
@@ -65,6 +70,7 @@ class Apply(Routine[Inputs]):
         #: The keys that still wait for their recovery, and that no step may touch.
         self._withheld: list[str] = []
         self._has_served = False
+        self._claims = published_crls.Claims(run)
         self._service_failures: list[Failure] = []
         #: After the batches, the host's result of its batch.
         self._earlier: Mapping[str, Any] = {}
@@ -86,6 +92,16 @@ class Apply(Routine[Inputs]):
         if work.options["keys"] == [] and work.options["disks"] == [] and not checks_vault:
             return
 
+        try:
+            self._match_keys()
+        except HostUnreachable, Stopped:
+            if not self.run.play.are_errors_fatal:  # its CAs may still have signed CRLs that other hosts need
+                self._publish_crls()
+            raise
+        self._publish_crls()  # 7
+
+    def _match_keys(self) -> None:
+        work = self._work
         try:
             self._execute_plans()
         except Stopped as interruption:
@@ -133,6 +149,22 @@ class Apply(Routine[Inputs]):
     def _issuer(self) -> object:
         return self._work.options.get("issuer")
 
+    @cached_property
+    def _publications(self) -> list[publications.Publication]:
+        """The publications of the items' issuers and, on a station, of those that certify what it delivers."""
+        found: list[object] = []
+        for item in self._work.declared:
+            with contextlib.suppress(OptionError):  # applied_keys fails that key
+                found.append(issuers.get_issuer(item, self._issuer))
+        if "keyops_people" in self.run.play.variables or self._work.options.get("exports"):
+            found += [self._issuer, *published_crls.list_issuers_of_people(self.run)]
+        return publications.list_distinct(found)
+
+    def _publish_crls(self) -> None:
+        """Do step 7. In an incident, the check follows the revocations."""
+        is_incident = bool(self._work.options.get("compromised"))
+        published_crls.maintain(self.run, self._claims.claim(self._publications), checks=not is_incident)
+
     def _check_call(self) -> None:
         options = self._work.options
         role_calls.check_for_apply(self.run, declared_keys.read(options["keys"]), options["disks"], self._issuer)
@@ -155,7 +187,8 @@ class Apply(Routine[Inputs]):
         can_serve_now = not (self._has_trust_files or self._renewals.has_deferred_keys or self._awaits_ca_change())
         if can_serve_now:
             self._serve()
-        self._renewals.run_later_passes(ends_routine=can_serve_now or not work.scope.keeps_up)
+        publishes = bool(self._claims.claim(self._publications))
+        self._renewals.run_later_passes(ends_routine=(can_serve_now or not work.scope.keeps_up) and not publishes)
 
     def _awaits_ca_change(self) -> bool:
         return self._work.scope.keeps_up and self.run.remember(ca_lineages.is_change_coming)

@@ -49,6 +49,7 @@ def ask_issuers(
             dependants=dependants,
             lists_revoked=lists_revoked,
             publishes_crl=renewal["publishes_crl"],
+            crls_name=kinds.name_renewed_crls(run.scope, renewal["ca"]),
         )
         sent.append((_describe_failure(host, certificate), run.send(errand)))
     return sent

@@ -21,10 +21,11 @@ from ..._ansible.failures import Failure
 from ..._ansible.module_calls import CallResult
 from ..._ansible.variable_scope import VariableScope
 from ..._certificates import present_cas, revocation_offers
+from ..._certificates.published_crls import publications
 from ..._certificates.revocation_offers import Offer
 from ..._state.ledger.person import CESSATION
 from ..errands import calls
-from . import crls, history_recovery, people_roots, revoke
+from . import crls, history_recovery, people_roots, published_crls, revoke
 from .certification import Certification, WaitingCsr
 from .routine import Routine
 from .run import Run, require_success
@@ -94,6 +95,7 @@ class People(Routine[Inputs]):
             self._request_ids = [history["request_id"] for history in histories if history["request_id"]]
             self._awaited = [remedies.read(history["error"] or {}) for history in histories if history["awaits_agents"]]
             self._call_again({"history_results": histories})
+        published_crls.maintain(self.run, publications.list_distinct(self._list_issuers().values()))
         messages.report(*map(Message.load, self._result.values["provisional"]))
 
     def build_result(self) -> PeopleResult:

@@ -17,10 +17,11 @@ from ....module_utils._protocol.issuer_types import RevocationRow
 from ..._ansible.failures import Failure
 from ..._certificates import revocation_outcomes
 from ..._certificates.issuer_kinds.tasks_issuer import TasksIssuer
+from ..._certificates.published_crls import publications
 from ..._certificates.revocation_offers import Offer
 from ..._certificates.revocation_outcomes import Attempt, RevokedValues
 from ..errands import calls, kinds
-from . import former_issuers
+from . import former_issuers, published_crls
 from .routine import Routine
 from .run import Run, Ticket
 
@@ -35,7 +36,7 @@ class Inputs(TypedDict, total=False):
 
 
 class Revoke(Routine[Inputs]):
-    """Revoke certificates. The result has one row for each distinct certificate."""
+    """Revoke certificates, and publish and check the CRLs. The result has one row for each distinct certificate."""
 
     name = "revoke"
 
@@ -47,6 +48,12 @@ class Revoke(Routine[Inputs]):
         offers = list(enumerate(self.inputs["offers"]))
         vault = {"vault": self.inputs["vault"]} if "vault" in self.inputs else {}
         self._rows = ask_issuers(self.run, offers, vault)
+
+        wanted = publications.list_distinct(offer["issuer"] for _position, offer in offers)
+        found = published_crls.maintain(self.run, wanted, vault)
+        stale_crls = [message.dump() for message in found if message.id == "stale-published-crl"]
+        if stale_crls:
+            self._rows = [{**row, "stale_crls": stale_crls} for row in self._rows]
 
     def build_result(self) -> TaskResult:
         return {"revoked": self._rows}

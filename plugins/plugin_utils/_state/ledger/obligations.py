@@ -52,6 +52,7 @@ class Kind(enum.Enum):
 
     # These are problems of the catalogue.
     UPDATE_FOREIGN_CRL = "update foreign CRL"
+    PUBLISH_CRL = "publish CRL"
     SEARCH_TOKEN = "search token"  # noqa: S105 - it is no secret
     REPLACE_CERTIFICATES = "replace certificates"
     CHECK_UNKNOWN_HOST = "check unknown host"
@@ -70,7 +71,7 @@ class Obligation:
     """One thing that an incident still requires. The members that do not apply to its subject are empty.
 
     Attributes:
-        location: The key's location on the host, or the path of a CA's records.
+        location: The key's location on the host, the path of a CA's records, or the URL of a CRL.
         person: The name of the recovery agent, or of the owner who has left.
         certificate: The certificate to revoke.
         request: The CA's reference of the request to deny.
@@ -101,6 +102,7 @@ class Obligation:
 #: Each gets the cause and the remedy.
 _PROBLEMS: Mapping[Kind, Callable[[str, Remedy], Message]] = {
     Kind.UPDATE_FOREIGN_CRL: lambda cause, remedy: Message("crl-file-lacks-revocation", cause, remedy),
+    Kind.PUBLISH_CRL: lambda cause, remedy: Message("stale-published-crl", cause, remedy),
     Kind.SEARCH_TOKEN: lambda cause, remedy: Message("key-left-on-token", cause, remedy),
     Kind.REPLACE_CERTIFICATES: lambda cause, remedy: Message("certificates-from-stolen-ca", cause, remedy),
     Kind.CHECK_UNKNOWN_HOST: lambda cause, remedy: Message("key-holder-not-searched", cause, remedy),

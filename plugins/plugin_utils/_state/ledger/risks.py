@@ -131,8 +131,9 @@ OBSERVATION = Risk(
 )
 CA_COPY = Risk(
     "False dates in `status`; an offline root's older, unexpired CRL for a new member; a CA's former key seems to"
-    " be needed, or no longer",
-    "It makes no root trusted, and a CRL's signature is verified",
+    " be needed, or no longer; a wrong CRL in `crl_directory` while an offline root is absent; a `crl_url` that gives "
+    "no answer fails a run, or only warns",
+    "It makes no root trusted, and a CRL's signature is verified. It replaces no unexpired CRL of another key",
 )
 PERSON_NAME = Risk(
     "A name is refused, or leads to another person's keys in a request",

@@ -53,16 +53,28 @@ def read(
 
 def parse_unexpired(candidates: Iterable[bytes]) -> list[Certificate]:
     """Return those of the DER certificates that are well-formed and have not expired."""
+    return [certificate for certificate in _parse(candidates) if not _has_expired(certificate)]
+
+
+def list_expired_serials(candidates: Iterable[bytes]) -> list[SerialNumber]:
+    """Return the serial numbers that only expired ones among these DER certificates have."""
+    certificates = _parse(candidates)
+    unexpired = {certificate.serial for certificate in certificates if not _has_expired(certificate)}
+    return sorted({certificate.serial for certificate in certificates} - unexpired)
+
+
+def _has_expired(certificate: Certificate) -> bool:
+    not_after = certificate.description["not_after"]
+    return bool(not_after and not_after < times.format_time(times.now()))
+
+
+def _parse(candidates: Iterable[bytes]) -> list[Certificate]:
     certificates = []
-    now = times.format_time(times.now())
     for der in sorted(candidates):
         try:
             facts = certificate_reading.read_tolerantly(der, "")
             description = describe.describe_certificate(facts)
         except FormatError:
             continue  # no client would accept it either
-        not_after = description["not_after"]
-        has_expired = not_after and not_after < now
-        if not has_expired:
-            certificates.append(Certificate(canonical.hash_bytes(der), facts.key_id, der, description))
+        certificates.append(Certificate(canonical.hash_bytes(der), facts.key_id, der, description))
     return certificates

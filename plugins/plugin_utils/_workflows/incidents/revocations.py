@@ -15,6 +15,7 @@ from ....module_utils._base.errors import FormatError, OptionError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.formats.serial_numbers import SerialNumber
 from ....module_utils._base.masking import quote_value
+from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.keys import pem
 from ..._custody.recoverability.survey import Survey
@@ -84,6 +85,7 @@ class RevocationStatus:
         self_signed: A line for each certificate that no CA can revoke.
         ca_key_ids: The IDs of the keys that have a CA certificate, whatever its status.
         entries: What a CRL must list for each certificate in ``done``.
+        stale_crls: By URL, why clients do not get the CA's current CRL there.
     """
 
     newly_revoked: dict[str, str] = field(default_factory=dict)
@@ -98,12 +100,13 @@ class RevocationStatus:
     self_signed: list[str] = field(default_factory=list)
     ca_key_ids: set[str] = field(default_factory=set)
     entries: list[CrlEntry] = field(default_factory=list)
+    stale_crls: dict[str, Message] = field(default_factory=dict)
 
     def list_sections(self, check_mode: bool) -> list[tuple[str, list[str]]]:
         """Return the report's sections about revocations, each as a heading and its lines."""
         return [
             ("Would be revoked" if check_mode else "Revoked", self.done),
-            ("CRLs to publish, each on its CA's machine", sorted(self.crls)),
+            ("CRLs to publish, unless the issuer has a crl_directory", sorted(self.crls)),
             ("To be revoked by hand", [item.describe() for item in self.by_hand]),
             ("Recorded by the CA, but on no CRL yet", [item.describe() for item in self.unpublished]),
             ("Not revoked before its key is replaced", self.waiting),
@@ -111,8 +114,14 @@ class RevocationStatus:
         ]
 
     def list_obligations(self, kind: Kind) -> list[Obligation]:
-        """Return an obligation of this kind for each certificate that is still valid, and waits for no new key."""
-        obligations = []
+        """Return an obligation of this kind for each certificate that is still valid, and waits for no new key.
+
+        Each published CRL that is out of date has an obligation too.
+        """
+        obligations = [
+            Obligation(Kind.PUBLISH_CRL, location=url, cause=message.cause, remedy=message.remedy)
+            for url, message in self.stale_crls.items()
+        ]
         if self.unpublished:
             repeat = offer("Do what the report says about it, and run this again.", "repeat")
             remedy = f"A CA withholds its CRL, so {len(self.unpublished)} certificate(s) are still valid. " + repeat
@@ -231,6 +240,7 @@ def _add_certificate(status: RevocationStatus, certificate: Certificate, evidenc
     if outcome.get("crl"):
         status.crls.add(escape_controls(str(outcome["crl"])))
     status.crls.update(escape_controls(str(path)) for path in outcome.get("other_crls", ()))
+    status.stale_crls.update({row["place"]: Message.load(row) for row in outcome.get("stale_crls", ())})
 
     is_revoked_by_issuer = outcome.get("state") == "revoked"
     if is_revoked_by_issuer or evidence.is_revoked_by_hand:

@@ -21,7 +21,7 @@ from . import orders, row_changes, unfit_keys
 from .people_run import PeopleRun
 
 REVOKED = "Certificates revoked"
-CRLS = "CRLs to publish, each on its CA's machine"
+CRLS = "CRLs to publish, unless the issuer has a crl_directory"
 _MAX_NAMED_PEOPLE = 10
 _DELIVERIES = {
     Cause.JOINED: "New file, first keys",
@@ -166,7 +166,7 @@ def _list_next_steps(run: PeopleRun, totals: protocol.Totals) -> Iterator[str]:
 
     directory = run.observed.station["directory"]
     if CRLS in run.progress["events"]:
-        yield "publish the CRLs, at a crl_url as the crl.der next to each. If hosts have a crl_file, run apply."
+        yield "without a crl_directory, publish the crl.der next to each CRL. If hosts have a crl_file, run apply."
     if _list_pending(run):
         yield "have the requests approved at the CA, and run this again."
     if totals["files"]:
