@@ -12,6 +12,7 @@ from unittest import mock
 
 from simulation.player import playbooks
 from simulation.player.runs import Outcome, Run, Site
+from simulation.web_site import WebSite
 
 from issuers.authorities import verify_with_openssl
 
@@ -22,6 +23,7 @@ class NewFleet:
     def __init__(self, directory: Path, *names: str) -> None:
         self.directory = directory
         self.unreachable: set[str] = set()
+        self.web_site = WebSite(directory / "site")
         self.hosts = {name: {"keyops_state_dir": f"{directory}/{name}/state", "keyops_keys": []} for name in names}
         for name in names:
             (directory / name).mkdir(mode=0o700)
@@ -51,6 +53,7 @@ class NewFleet:
         # Without these, a playbook that searches the hosts would search this machine.
         variables = {"keyops_audit_paths": [str(self.directory)], "keyops_audit_crypttab": "", **variables}
         site = Site(self.directory / "inventory.json", variables, self.hosts, unreachable=frozenset(self.unreachable))
+        site.fetch = self.web_site.answer_product
         with mock.patch.dict(os.environ, XDG_STATE_HOME=str(self.directory / "controller")):
             return playbooks.play(site, run)
 

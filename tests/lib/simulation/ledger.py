@@ -301,6 +301,7 @@ class Ledger:
         files = (
             _read_files(world.authority.directory) | _read_files(world.desk) | _read_files(world.office.inbox.parent)
         )
+        files |= _read_files(world.web_site.directory)
         files.pop(str(world.desk / project.PLAYBOOK), None)  # the player writes it before each run
         vault = VaultContents(world.vault_path)
         on_station = self._find_parcels(vault) if world.staff else {}

@@ -15,6 +15,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from simulation.hosts import Host
+from simulation.web_site import WebSite
 
 #: The name of each member's item, and its service.
 MEMBER_KEY = "api"
@@ -31,6 +32,7 @@ class DeclaredCa:
 
     host: Host
     name: str
+    web_site: WebSite
 
     @property
     def item(self) -> dict:
@@ -43,7 +45,8 @@ class DeclaredCa:
 
     def build_issuer(self, days: int) -> dict:
         """Return the CA as an item's ``issuer``."""
-        return {"authority": {**self.build_reference(), "key": self.item["key"], "days": days, "crl_url": False}}
+        settings = {**self.build_reference(), "key": self.item["key"], "days": days}
+        return {"authority": {**settings, **self.web_site.build_settings()}}
 
 
 class Mesh:
@@ -57,13 +60,14 @@ class Mesh:
         awaited_files: By a CA's new host, the former one that still has its files.
     """
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, web_site: WebSite) -> None:
         """Install the hosts and declare their keys."""
         self.hosts = [Host(name, directory / name) for name in ("peer1", "peer2", "issuer", "root")]
         *self.members, self.issuer_host, self.root_host = self.hosts
         self.is_root_offline = False
         self.awaited_files: dict[Host, Host] = {}
         self._directory = directory
+        self._web_site = web_site
         self._ca_count = 0
         for member in self.members:
             _declare_member(member)
@@ -168,7 +172,7 @@ class Mesh:
         item = _build_item(host, name, "certificate_signing")
         item.update(purpose="ca", names=[f"Mesh {host.name} {self._ca_count}"], issuer=issuer)
         host.declare(name, item)
-        return DeclaredCa(host, name)
+        return DeclaredCa(host, name, self._web_site)
 
 
 def _move_paths(options: dict, host: Host) -> None:

@@ -21,6 +21,7 @@ from simulation.player.runs import Site
 from simulation.policy import Policy
 from simulation.staff import STATION, Staff
 from simulation.tokens import Token
+from simulation.web_site import WebSite
 
 #: By name, the list that has the signing keys, and the list that has the decryption keys.
 KEY_LAYOUTS = {
@@ -47,6 +48,7 @@ class World:
         ca_items: That host's ``keyops_keys``.
         ca_token: The token that has the CA's key, or None while that is in a file.
         shared_token: The network HSM, if the fleet has one.
+        web_site: Where all CAs publish their CRLs.
         mesh: The private CA that the inventory declares and its members, if there is one.
         staff: The people whose keys a station generates, if there is one.
         application: The application that generates its own keys, if there is one.
@@ -61,6 +63,7 @@ class World:
         self.vault_path = directory / "vault/vault.db"
         self.mistyped_vault_path = directory / "vault/valut.db"
         self.authority = pki.Authority(directory / "ca", clock)
+        self.web_site = WebSite(directory / "site")
         self.records_groups = True
         self.is_ca_on_controller = True
         self.ca_host = "ca1"
@@ -131,7 +134,7 @@ class World:
 
     def add_mesh(self) -> None:
         """Install the hosts of a private CA and its members, and put them into the inventory."""
-        self.mesh = Mesh(self.directory)
+        self.mesh = Mesh(self.directory, self.web_site)
         self.machines += self.mesh.hosts
 
     def add_staff(self) -> Staff:
@@ -219,7 +222,7 @@ class World:
 
         shared = {
             "keyops_vault": {"path": str(self.vault_path), "create": True},
-            "keyops_issuer": {"authority": {**authority, "days": 90, "crl_url": False}},
+            "keyops_issuer": {"authority": {**authority, "days": 90, **self.web_site.build_settings()}},
             "keyops_recovery_groups": self.office.build_groups(),
             "keyops_audit_crypttab": "",
             "keyops_audit_weak_keys": "off",
@@ -243,4 +246,5 @@ class World:
             key_lists=self._choose_lists(),
             has_own_list=self.has_own_list,
             records_groups=self.records_groups,
+            fetch=self.web_site.answer_product,
         )

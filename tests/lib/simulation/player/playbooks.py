@@ -21,6 +21,7 @@ from ansible.errors import AnsibleTemplatePluginError
 from plays.group_recording import record_when_needed
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import late_warnings, run_logins, run_problems
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.published_crls import crl_download
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.report import roll_call
 from simulation.player import modules, project
 from simulation.player.host_variables import HostVariables, load_yaml
@@ -49,6 +50,7 @@ def play(site: Site, run: Run) -> Outcome:
     with (
         mock.patch.object(context, "CLIARGS", command),
         mock.patch.object(roll_call, "run_files", roll_call_files),
+        mock.patch.object(crl_download, "download", lambda url: _download(site, url)),
         contextlib.chdir(site.inventory.parent),
         contextlib.closing(run_logins.RunMemory()) as memory,
         mock.patch.object(run_logins, "_run", memory),
@@ -60,6 +62,14 @@ def play(site: Site, run: Run) -> Outcome:
         late_warnings.display(player.warn)
         player.fail_for(run_problems.read())
     return replace(player.build_outcome(), allows_later_plays=goes_on)
+
+
+def _download(site: Site, url: str) -> bytes:
+    """Stand in for the product's HTTP request."""
+    content = site.fetch(url)
+    if content is None:
+        raise crl_download.NoAnswer("Connection refused")
+    return content
 
 
 def _load(path: Path) -> object:

@@ -81,6 +81,7 @@ class Site:
         key_lists: By host, the list that has each item of its ``keyops_keys``, if they are to be distributed.
         has_own_list: Whether the role passes its own list, which the inventory lacks during every run.
         records_groups: Whether an officer records a changed recovery group before a key is sealed to it.
+        fetch: Returns what the controller gets at a URL, or None for no answer. It takes the place of the network.
     """
 
     inventory: Path
@@ -94,6 +95,7 @@ class Site:
     key_lists: dict[str, list[str]] = field(default_factory=dict)
     has_own_list: bool = False
     records_groups: bool = True
+    fetch: Callable[[str], bytes | None] = lambda _url: None
 
 
 @dataclass

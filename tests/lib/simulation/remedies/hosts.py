@@ -182,6 +182,12 @@ def correct_clock(simulation: Simulation, _remedy: dict, _failed: Run) -> None:
 
 
 @action
+def publish_crl(simulation: Simulation, _remedy: dict, _failed: Run) -> None:
+    """Have the web site serve its directory again."""
+    simulation.world.web_site.repair()
+
+
+@action
 def restore_crl(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     """Copy the CRL that was published before the CA's records were lost into the CA's directory."""
     Path(remedy["path"], "published.crl").write_bytes(simulation.world.authority.published_crl)

@@ -157,6 +157,19 @@ def stop_ca(simulation: Simulation, _choices: Choices) -> None:
 
 
 @step("outages", weight=1)
+def break_web_site(simulation: Simulation, choices: Choices) -> None:
+    """Let the site with the CRLs stop answering, or keep serving the CRLs that it has now."""
+    web_site = simulation.world.web_site
+    fault = choices.one("fault", ["silent", "frozen"])
+    if not web_site.is_healthy:
+        raise NotApplicable
+    if fault == "silent":
+        web_site.is_down = True
+    else:
+        web_site.freeze()
+
+
+@step("outages", weight=1)
 def disconnect_host(simulation: Simulation, choices: Choices) -> None:
     """Make a host unreachable."""
     choices.one("host", [host for host in simulation.world.hosts if host.is_reachable]).is_reachable = False
@@ -164,7 +177,7 @@ def disconnect_host(simulation: Simulation, choices: Choices) -> None:
 
 @step("outages", weight=6)
 def end_outages(simulation: Simulation, _choices: Choices) -> None:
-    """Bring back the CA and all hosts, and remove the services' faults. A service that is down stays down."""
+    """Bring back the CA, its site and all hosts, and remove the services' faults. A service that is down stays down."""
     if not remove_faults(simulation):
         raise NotApplicable
 
@@ -172,7 +185,8 @@ def end_outages(simulation: Simulation, _choices: Choices) -> None:
 def remove_faults(simulation: Simulation) -> bool:
     """End all outages, and return whether there was any."""
     world = simulation.world
-    had_fault = world.authority.is_down
+    had_fault = world.authority.is_down or not world.web_site.is_healthy
+    world.web_site.repair()
     world.authority.set_down(False, world.is_ca_on_controller)
     for host in world.list_all_hosts():
         had_fault |= not host.is_reachable
