@@ -36,6 +36,12 @@ def index_revoked_serials(vault: Vault) -> dict[str, set[str]]:
     return serials
 
 
+def list_expired_serials(vault: Vault) -> list[str]:
+    """Return the serial numbers of the noted revocations whose certificates have expired."""
+    revoked = certificate_standing.list_noted_as_revoked(vault)
+    return [str(serial) for serial in unexpired_certificates.list_expired_serials(revoked)]
+
+
 def call_ca[OutcomeT](
     call: Callable[[Notes | None], OutcomeT], vault: Vault | None, check_mode: bool, digest: str | None = None
 ) -> OutcomeT:

@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -17,6 +17,7 @@ from ...module_utils._base.errors import FileMissing, FormatError, HostError, Ke
 from ...module_utils._base.formats import canonical
 from ...module_utils._base.messages import Message
 from ...module_utils._base.remedies import Remedy
+from ...module_utils._pki.ca import ca_copy, ca_settings
 from ...module_utils._protocol import revoked_certificates as protocol
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.issuer_types import RevocationRow
@@ -32,11 +33,14 @@ from .._certificates import (
     absent_cas,
     ca_lineages,
     expiring_cas,
+    issuer_settings,
     lost_records,
     present_cas,
     reported_chains,
     revocation_notes,
 )
+from .._certificates.published_crls import publishing
+from .._certificates.published_crls.publications import Publication
 from .._lifecycle.trust import ca_reports, delivered_crls
 from .._state.ledger import ca_notes, certificate_standing, known_cas, standing
 from .._state.ledger.entries import reported_revocations
@@ -231,6 +235,51 @@ def _read_copy(task: _Task) -> CaCopy:
 def _fetch_copy(task: _Task, **option_overrides: Any) -> object:
     with messages.hold():  # the step that signs reports on the CA's files
         return task.call(protocol.COPY, None, **option_overrides).raw.get("ca_copy")
+
+
+def read_crls(publication: Publication, known: Mapping[str, object] | None, task: _Task) -> TaskResult:
+    """Return the CRLs that a CA's URL must serve. For an offline CA that is absent, they are the vault's copies.
+
+    Args:
+        known: The copy that the CA has reported earlier in this run; empty if it was absent; None if it must be asked.
+    """
+    reported = _fetch_copy_to_publish(publication, task) if known is None else known
+    if reported:
+        crls = publishing.describe_reported(publication, absent_cas.parse_copy(task.host, task.params, reported))
+    else:
+        crls = publishing.describe_stored(publication, absent_cas.read_copy(task.vault, task.host, task.params["key"]))
+    return {"changed": False, **crls}
+
+
+def _fetch_copy_to_publish(publication: Publication, task: _Task) -> object:
+    """Return a CA's copy with its CRLs, or None if it is offline and absent, or does not exist yet."""
+    publishing.require_trusted(task.vault, publication.ca_host)
+    try:
+        if publication.ca_host:
+            return _fetch_copy(task, offline=True)
+        with messages.hold():  # the step that signs reports on the CA's files
+            params = issuer_settings.read_ca_options({**publication.ca, "offline": True}, task.playbook_dir)
+            return ca_copy.build(params, ca_settings.load_ca(params))
+    except KeyopsError as error:
+        expected_errors = absent_cas.ERRORS if publication.is_offline else (FileMissing.__name__,)
+        if Failure.of_error(error).error_class in expected_errors:
+            return None
+        raise
+
+
+def write_crls(publication: Publication, crls: publishing.CaCrls, task: _Task) -> TaskResult:
+    """Write a CA's CRLs to its ``crl_directory``, which is on the task's host."""
+    written = publishing.write(
+        publication, crls, task.vault, lambda request: task.call(protocol.PUBLISH, request).results
+    )
+    return {"changed": bool(written["changed_urls"]), **written}
+
+
+def check_crls(
+    publication: Publication, crls: publishing.CaCrls, written: publishing.Written, task: _Task
+) -> TaskResult:
+    """Check what a CA's URLs serve. No host is called."""
+    return {"changed": False, **publishing.check(publication, crls, written, task.vault, task.check_mode)}
 
 
 def revoke_at_declared_ca(play: PlayAccess, ca: InventoryCa, task: _Task) -> TaskResult:

@@ -144,10 +144,11 @@ class ReadCrls(CaErrand["CaCrls"]):
     @classmethod
     def perform(cls, errands: Sequence[ReadCrls], supplies: Supplies) -> Sequence[Answer[CaCrls]]:
         from ..._certificates.published_crls import publishing
+        from ..._tasks import revoked_certificates
 
         publication = Publication(**errands[0].publication)
         known = None if run_notes.read(CHANGES) else run_files.read(errands[0].crls_name)
-        entry = partial(publishing.read, publication, known)
+        entry = partial(revoked_certificates.read_crls, publication, known)
         settings = {**publication.ca, **supplies.select_vault()}
         result = supplies.call(calls.READ_CRLS, calls.CrlOptions(), settings, entry)
         if result.failure:
@@ -170,9 +171,10 @@ class WriteCrls(CaErrand["Written"]):
     @classmethod
     def perform(cls, errands: Sequence[WriteCrls], supplies: Supplies) -> Sequence[Answer[Written]]:
         from ..._certificates.published_crls import publishing
+        from ..._tasks import revoked_certificates
 
         publication = Publication(**errands[0].publication)
-        entry = partial(publishing.write, publication, errands[0].crls)
+        entry = partial(revoked_certificates.write_crls, publication, errands[0].crls)
         settings = {**publication.ca, **supplies.select_vault()}
         result = supplies.call(calls.WRITE_CRLS, calls.CrlOptions(), settings, entry)
         if result.failure:

@@ -144,11 +144,11 @@ def _check(
     vault: Mapping[str, object] | None,
 ) -> list[Message]:
     """Return the messages about a publication's URLs. ``answer`` is that of step 3."""
-    from ..._certificates.published_crls import publishing  # not at the top: few tasks need urllib
+    from ..._tasks import revoked_certificates  # not at the top: only one host of a run needs it
 
     failures = {crl["url"]: answer.failure.dump() for crl in crls["expected"]} if answer.failure else {}
-    written = answer.reply or publishing.Written(changed_urls=[], failures=failures)
-    entry = partial(publishing.check, publication, crls, written)
+    written: Written = answer.reply or {"changed_urls": [], "failures": failures}
+    entry = partial(revoked_certificates.check_crls, publication, crls, written)
     settings = {**publication.ca, **(vault or {})}
     result = run.call(calls.CHECK_CRLS, calls.CrlOptions(), None if vault else "archiver", settings, entry)
     if result.failure:

@@ -14,9 +14,10 @@ from dataclasses import replace
 from ....module_utils._base.formats import times
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._pki.ca import crl_dates
+from ....module_utils._protocol.key_services import CrlDates
 from ..vault.contract import Vault
 from . import certificate_chains, signing_register, standing
-from .entries import ca_copies, key_notes, observed_cas
+from .entries import ca_copies, key_notes, observed_cas, served_crls
 from .entries.ca_copies import CaCopy
 
 
@@ -28,6 +29,11 @@ def has_had_crl(vault: Vault, ca_id: str) -> bool:
 def list_crl_times(vault: Vault, ca_id: str) -> set[str]:
     """Return the ``thisUpdate`` of the last CRL that the CA with this key identifier has reported, if any."""
     return {dates["this_update"] for dates in observed_cas.read_all(vault, [ca_id]).values() if dates["next_update"]}
+
+
+def find_last_served(vault: Vault | None, url: str) -> CrlDates | None:
+    """Return the dates of the last CRL that a run has fetched at a ``crl_url``, if any."""
+    return served_crls.read(vault, url)
 
 
 def find_due_crls(
