@@ -13,7 +13,7 @@ from __future__ import annotations
 import contextlib
 import json
 from collections.abc import Iterator, Mapping
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from ...module_utils._base.errors import OptionError
@@ -48,6 +48,7 @@ class InventoryCa:
         parent: The name of its item's issuer, if that is a CA. A self-signed item is its own parent.
         variable: The list to which ``position`` refers.
         fallback: If both kinds of list declare it, the fields of the declaration whose secrets are tried second.
+        crl_targets: The distinct pairs of ``crl_url`` and ``crl_directory`` that its issuers have, unvalidated.
     """
 
     name: str
@@ -61,6 +62,7 @@ class InventoryCa:
     parent: str | None = None
     variable: str = _KEYS
     fallback: dict[str, Any] | None = None
+    crl_targets: list[dict[str, object]] = field(default_factory=list)
 
     @property
     def is_only_for_people(self) -> bool:
@@ -192,7 +194,8 @@ class CaInventory:
     def _read_issuer(
         self, scope: VariableScope, host: str, position: int | None, item: Mapping[str, object]
     ) -> InventoryCa | None:
-        settings = _evaluate(scope, _read_authority(scope, item), _PUBLIC_SETTINGS)
+        written = _read_authority(scope, item)
+        settings = _evaluate(scope, written, _PUBLIC_SETTINGS)
         if not (settings.get("key") and settings.get("certificate")):  # the host's own tasks report a missing one
             return None
         address = build_address(settings.pop("host", None), settings["key"])
@@ -208,7 +211,8 @@ class CaInventory:
             for name in options.keys() & {"certificate", "records"}:
                 options[name] = controller_paths.resolve_near_playbook(options[name], playbook_dir)
         name = f"{owner}:{address.key}"
-        return InventoryCa(name, address.host or "", [options["certificate"]], options, host, position, True)
+        ca = InventoryCa(name, address.host or "", [options["certificate"]], options, host, position, True)
+        return replace(ca, crl_targets=_read_crl_targets(scope, written))
 
     def _open_scope(self, host: str) -> VariableScope:
         variables = self._variables
@@ -239,6 +243,7 @@ def _merge(first: InventoryCa, second: InventoryCa) -> InventoryCa:
         certificates=sorted({*first.certificates, *second.certificates}),
         item_host=first.item_host or second.item_host,
         parent=first.parent or second.parent,
+        crl_targets=[*first.crl_targets, *(target for target in second.crl_targets if target not in first.crl_targets)],
     )
 
 
@@ -265,6 +270,15 @@ def _read_authority(scope: VariableScope, item: Mapping[str, object]) -> Mapping
     """Return the unevaluated settings of an item's issuer, or none if it is of another kind."""
     issuer = scope.expand(item["issuer"], "issuer") if "issuer" in item else scope.read("keyops_issuer")
     return expand_settings(scope, issuer) or {}
+
+
+def _read_crl_targets(scope: VariableScope, written: Mapping[str, object]) -> list[dict[str, object]]:
+    """Return where an issuer publishes its CRLs, if it does."""
+    try:
+        target = _evaluate(scope, written, ("crl_url", "crl_directory"))
+    except OptionError:  # the tasks of the issuer's own host report it
+        return []
+    return [target] if target.get("crl_url") else []
 
 
 def _evaluate(scope: VariableScope, written: Mapping[str, object], names: tuple[str, ...]) -> dict[str, object]:

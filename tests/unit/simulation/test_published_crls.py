@@ -181,6 +181,19 @@ def test_the_crl_is_published_although_the_only_member_is_down(fleet):
     assert before != fleet.published.read_bytes() == fleet.own_crl.read_bytes()
 
 
+def test_a_crl_that_is_signed_for_a_member_is_published(fleet):
+    fleet.trust_root()
+    files = {option: f"{fleet.directory}/www1/{option}.pem" for option in ("ca_file", "crl_file")}
+    fleet.declare("www1", "api", "tls_client", "self_signed", **files)
+    fleet.succeed()
+    before = fleet.published.read_bytes()
+    fleet.advance(11)
+
+    fleet.succeed("rotate", limit="www1")  # its own issuer is another
+
+    assert before != fleet.published.read_bytes() == fleet.own_crl.read_bytes()
+
+
 def test_a_forgotten_revocation_stays_published_until_the_ca_imports_it(fleet, tmp_path):
     fleet.succeed()
     backup = shutil.copytree(fleet.own_crl.parent, tmp_path / "backup")

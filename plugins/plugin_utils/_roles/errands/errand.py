@@ -15,10 +15,13 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar, Self, TypedDict
 
+from ..._ansible import run_notes
 from ..._ansible.failures import Failure, FailureValues
 from ..._ansible.module_calls import Call, CallResult
 from ..._ansible.play_access import Entry, PlayAccess
 
+#: The topic of the run's note that an errand has changed something, so that a CA may have signed a further CRL.
+CHANGES = "changes by errands"
 #: The subclasses of Errand, by name.
 _KINDS: dict[str, type[Errand[Any]]] = {}
 
@@ -118,6 +121,10 @@ class Errand[ReplyT]:
     def perform(cls, errands: Sequence[Self], supplies: Supplies) -> Sequence[Answer[Any]]:
         """Carry out a batch of errands within their task, and return an answer for each."""
         raise NotImplementedError
+
+    def note_change(self) -> None:
+        """Let the rest of the run know that performing this errand has changed something."""
+        run_notes.add(CHANGES, "changed")
 
     def is_news(self, answer: Answer[ReplyT]) -> bool:
         """Return whether a host that has finished everything else must continue because of this answer."""

@@ -10,6 +10,8 @@ process loads this file in every run.
 
 from __future__ import annotations
 
+import json
+import secrets
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -18,14 +20,14 @@ from typing import TYPE_CHECKING, Any, ClassVar, TypedDict
 from ....module_utils._base import messages
 from ....module_utils._base.errors import HostError
 from ....module_utils._base.messages import Message
-from ..._ansible import run_files, run_notes
+from ..._ansible import declared_cas, run_files, run_notes
 from ..._ansible.ca_inventory import InventoryCa
 from ..._ansible.failures import Failure
 from ..._ansible.module_calls import CallResult
 from ..._certificates import ca_dependants
 from ..._certificates.published_crls.publications import Publication
 from . import calls
-from .errand import Answer, CaErrand, HostErrand, Supplies
+from .errand import CHANGES, Answer, CaErrand, HostErrand, Supplies
 
 if TYPE_CHECKING:
     from ....module_utils._protocol import acme_order
@@ -38,8 +40,8 @@ if TYPE_CHECKING:
 _CA_SETTINGS = ("key", "key_passphrase", "key_pin", "certificate", "records", "crl_days", "offline")
 #: Those that are options of signed_certificates.
 _SIGNING_SETTINGS = (*_CA_SETTINGS, "days", "extensions", "crl_url", "ca_issuers_url", "ocsp_url")
-#: The topic of the run's note that an errand has changed something, so that a CA may have signed a further CRL.
-CHANGES = "changes by errands"
+#: The topic of the run's notes with the issuer of a CRL that an errand to a declared CA has had signed.
+SIGNED_CRLS = "CRLs of declared CAs"
 
 
 def _select_settings(supplies: Supplies, names: Sequence[str]) -> dict[str, Any]:
@@ -230,6 +232,14 @@ class _DeclaredCaErrand[ReplyT](CaErrand[ReplyT]):
         ca = InventoryCa(**self.ca)
         settings = {name: value for name, value in ca.options.items() if value not in (None, "")}
         return ca, {**settings, **supplies.select_vault()}
+
+    def note_change(self) -> None:
+        """Also have the CA's CRLs published, since the sender need not have it as an issuer."""
+        super().note_change()
+        ca = InventoryCa(**self.ca)
+        for target in ca.crl_targets:
+            issuer = declared_cas.build_issuer({**ca.options, "host": ca.host, **target})
+            run_notes.add(SIGNED_CRLS, json.dumps({"id": secrets.token_hex(8), "issuer": issuer}))
 
 
 @dataclass(frozen=True, kw_only=True)

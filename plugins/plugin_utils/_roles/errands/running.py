@@ -11,10 +11,10 @@ from collections.abc import Mapping
 from typing import Any, Final, TypedDict
 
 from ....module_utils._base.errors import HostError, KeyopsError
-from ..._ansible import run_files, run_notes
+from ..._ansible import run_files
 from ..._ansible.failures import Failure
 from ..._ansible.lifecycle_action import HostUnreachable
-from . import kinds, order
+from . import order
 from .board import Board, LoopTask
 from .errand import Answer, HostErrand, Supplies
 
@@ -139,7 +139,7 @@ def perform(board: Board, number: int, supplies: Supplies) -> None:
     except HostUnreachable as error:
         answers = [Answer(supplies.earlier_reply, Failure.of_error(HostError(str(error))))] * len(errands)
     if supplies.play.has_changed:
-        run_notes.add(kinds.CHANGES, "changed")
+        errands[0].note_change()
     board.record_answers(number, answers)
 
 

@@ -15,6 +15,7 @@ No failure here fails a host. Without a ``crl_url``, nothing is called or awaite
 from __future__ import annotations
 
 import contextlib
+import json
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict
 from functools import partial
@@ -80,11 +81,13 @@ def maintain(
     """Take the numbered steps, and return the reported messages.
 
     Args:
+        wanted: The publications of the host's issuers. Those of other CAs are added if the run has had a CRL signed.
         vault: The option ``vault``, if it is not the archiver's.
         checks: False leaves step 4 to a later routine of the run.
     """
     run.stage = order.PUBLICATION  # 1
-    readings = [(publication, _send_reading(run, publication)) for publication in wanted]  # 2
+    of_others = publications.list_distinct(run.remember(_claim_signed_crls))
+    readings = [(publication, _send_reading(run, publication)) for publication in (*wanted, *of_others)]  # 2
     if not readings:
         return []
     run.wait()
@@ -104,6 +107,12 @@ def maintain(
         found += _check(run, publication, crls, writing.answer if writing else Answer(), vault)
     run.report(*found)
     return found
+
+
+def _claim_signed_crls() -> list[object]:
+    """Return the issuers of the CRLs that errands to declared CAs have had signed, and that no host has claimed."""
+    notes = sorted(run_notes.read(kinds.SIGNED_CRLS))
+    return [json.loads(note)["issuer"] for note in notes if run_notes.claim(f"publication of {note}")]
 
 
 def _send_reading(run: Run, publication: Publication) -> Ticket[CaCrls]:

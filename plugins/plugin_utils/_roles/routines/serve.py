@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, TypedDict
 from ..._ansible import failures
 from ..._lifecycle.declaration import declared_keys
 from ..._lifecycle.rotation import rotation_results
-from . import services
+from . import published_crls, services
 from .routine import Routine
 from .run import Run
 
@@ -59,6 +59,7 @@ class Serve(Routine[Inputs]):
         if trust.served:
             self._services.has_handler = self.run.has_listener()
             self._services.notify(trust.served, trust.changed_keys)
+        published_crls.maintain(self.run, [])  # a CA may have signed a CRL for the members
 
     def build_result(self) -> ServeResult:
         return {"services": self._services.describe(), **failures.defer(self._services.list_failures())}
