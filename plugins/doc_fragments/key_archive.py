@@ -45,6 +45,7 @@ options:
         description:
           - The ciphers of a recovered keystore, as in M(keyops.lifecycle.key_export).
           - The default is V(windows), or V(modern) if the keystore had that. V(legacy) is never a default.
+          - With V(legacy), a key that was PKCS#1 or SEC1 in PEM is so again although it has a passphrase.
         type: str
         choices: [modern, windows, legacy]
         version_added: 2.0.0

@@ -54,8 +54,9 @@ options:
         description:
           - V(age) adds the key to an age identity file, which several items may name. This is the default for a key
             that was archived as an age identity. With a passphrase, such a key needs another format.
-          - V(der) writes DER. This is the default for a key that returns to the path at which it was in DER. It is
-            PKCS#1 or SEC1 if the archived file was, and if there is no passphrase; and otherwise PKCS#8.
+          - V(der) writes DER. This is the default for a key that returns to the path at which it was in DER.
+          - In DER and PEM, a key is PKCS#1 or SEC1 if the archived file was, unless it has a passphrase or goes to
+            another path without this option. Otherwise it is PKCS#8.
           - V(combined) writes the key and its newest archived certificate to one PEM file.
             V(pkcs12) writes both to a keystore, and requires O(keys[].passphrase). These were added in 1.7.0.
           - If O(keys[].certificate) is the key's own path, the default is V(combined). It is V(pkcs12) for a name that
@@ -73,6 +74,7 @@ options:
         description:
           - The ciphers of a recovered keystore, as in M(keyops.lifecycle.key_export).
           - The default is V(windows), or V(modern) if the keystore had that. V(legacy) is never a default.
+          - With V(legacy), a key that was PKCS#1 or SEC1 in PEM is so again although it has a passphrase.
         type: str
         choices: [modern, windows, legacy]
         version_added: 2.0.0

@@ -112,7 +112,7 @@ class KeystoreOptions(TypedDict, total=False):
 
 
 class FileForm(TypedDict):
-    """How a DER file or a keystore encoded a key when it was last examined (docs/formats.md, "File forms")."""
+    """How a file encoded a key when it was last examined (docs/formats.md, "File forms")."""
 
     place: str
     encoding: str

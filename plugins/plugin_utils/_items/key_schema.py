@@ -232,7 +232,7 @@ class DeclaredKey(TypedDict, total=False):
         str,
         Option(
             "The [ciphers of a recovered keystore](usage.md#the-format-of-a-recovered-key): `modern`, `windows`, or "
-            "`legacy` for triple DES and SHA-1.",
+            "`legacy` for triple DES and SHA-1. `legacy` also keeps the encryption of PKCS#1 or SEC1.",
             ["key_archive", "key_recovery"],
             "archive",
             default="`windows`, or `modern` if the keystore had that",

@@ -8,13 +8,14 @@ from __future__ import annotations
 
 import json
 import shutil
+from unittest import mock
 
 import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import x25519
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, pkcs12
-from plays import problem_ends, story
+from plays import host_side, problem_ends, story
 from rotation.scheduling import read_objects
 from simulation.applications import HOST, Application
 from simulation.services import PASSPHRASE
@@ -23,6 +24,7 @@ from simulation.steps import agents
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.pkcs12 import service_keystores
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.containers import age
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import file_form_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.incidents import ending_keys
 
 ENCRYPTION = serialization.BestAvailableEncryption(PASSPHRASE.encode())
@@ -137,6 +139,59 @@ def test_apply_asks_for_the_certificate_of_a_keystore_that_signs(app, tmp_path):
 
     app.item["certificate"] = str(path)
     app.run("apply")
+
+
+def list_key(app, pair, encryption=None):
+    """Write a key as SEC1 in PEM, and give it an item of its own."""
+    content = pair[0].private_bytes(Encoding.PEM, PrivateFormat.TraditionalOpenSSL, encryption or NoEncryption())
+    path = write(app, "enc.pem", content)
+    del app.item["match"]
+    app.item["key"] = str(path)
+    return path
+
+
+def test_sec1_in_pem_returns_as_it_was_even_if_it_was_archived_without_its_form(app, pair):
+    path = list_key(app, pair)
+    content = path.read_bytes()
+    with mock.patch.object(file_form_notes, "record"):
+        app.run("apply")
+    app.run("apply")
+    path.unlink()
+
+    app.recover()
+
+    assert path.read_bytes() == content
+    assert not app.run("apply").changed
+
+
+def test_encrypted_sec1_returns_as_it_was_only_with_the_legacy_profile(app, pair):
+    path = list_key(app, pair, ENCRYPTION)
+    app.item["passphrase"] = PASSPHRASE
+    assert "Set profile: legacy" in app.run("apply", succeeds=False).output
+    path.unlink()
+    app.recover()
+    assert b"BEGIN ENCRYPTED PRIVATE KEY" in path.read_bytes()
+
+    path.unlink()
+    app.item["profile"] = "legacy"
+    app.recover()
+
+    assert b"BEGIN EC PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED" in path.read_bytes()
+    public_key = host_side.openssl("pkey", "-in", path, "-passin", f"pass:{PASSPHRASE}", "-pubout")
+    assert serialization.load_pem_public_key(public_key) == pair[0].public_key()
+    assert not app.run("apply").changed
+
+
+def test_a_converted_file_returns_in_its_last_form(app, pair):
+    path = list_key(app, pair)
+    app.run("archive")
+    path.write_bytes(host_side.openssl("pkey", "-in", path))
+    app.run("archive")
+    path.unlink()
+
+    app.recover()
+
+    assert b"BEGIN PRIVATE KEY" in path.read_bytes()
 
 
 def test_a_match_returns_in_der_with_its_passphrase(app, pair):

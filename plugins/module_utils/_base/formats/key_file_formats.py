@@ -25,9 +25,12 @@ PKCS12 = "pkcs12"
 FOR_MATCHES = (DER, COMBINED, PKCS12)
 #: The formats whose files also have the key's certificate.
 WITH_CERTIFICATE = (COMBINED, PKCS12)
-#: In a ``FileForm``, the encoding PKCS#1 or SEC1 in DER. The others are DER, for PKCS#8, and PKCS12.
+#: The encodings of a ``FileForm`` are PKCS12, DER and PEM for PKCS#8, and the two of PKCS#1 and SEC1.
+PEM = "pem"
 TRADITIONAL_DER = "traditional-der"
-#: The profile with triple DES and SHA-1 (_lifecycle/pkcs12/export_profiles.py).
+TRADITIONAL_PEM = "traditional-pem"
+#: The profile of a keystore with triple DES and SHA-1 (_lifecycle/pkcs12/export_profiles.py), and of encrypted PKCS#1
+#: or SEC1, which derives its key with MD5.
 LEGACY = "legacy"
 #: The endings of the names with which a new file for a key and its certificate is a keystore.
 KEYSTORE_SUFFIXES = (".p12", ".pfx", ".pkcs12", ".jks", ".keystore")
@@ -54,10 +57,12 @@ def check_declared(item: Mapping[str, object]) -> None:
 
 
 def check_keystore_options(item: Mapping[str, object]) -> None:
-    """Raise OptionError if an item has a ``profile`` without a keystore, or an ``alias`` that cannot be written."""
-    if item.get("profile") is not None and read(item) != PKCS12 and not _is_own_certificate(item):
+    """Raise OptionError if an item has a ``profile`` without effect, or an ``alias`` that cannot be written."""
+    may_be_keystore = read(item) == PKCS12 or _is_own_certificate(item)
+    is_legacy_pem = item.get("profile") == LEGACY and read(item) in ("", COMBINED)
+    if item.get("profile") is not None and not (may_be_keystore or is_legacy_pem):
         remedy = offer("set format: pkcs12, or leave it out", "correct")
-        raise OptionError("profile: it applies only to a keystore", remedy)
+        raise OptionError("profile: it applies only to a keystore, and legacy also to a PEM file", remedy)
     if item.get("alias") is None:
         return
     if read(item) != PKCS12:

@@ -7,7 +7,7 @@
 - What only the item can choose is a problem if the item lacks it: the kind of file, weaker ciphers, no encryption.
 - Other content of a file is not archived, which is advice.
 
-Only a file's content counts, and never its name. A PEM block has a label, so PKCS#1 and SEC1 are noted only in DER.
+Only a file's content counts, and never its name.
 """
 
 from __future__ import annotations
@@ -17,12 +17,13 @@ from dataclasses import dataclass
 
 from ..._base import messages
 from ..._base.errors import FormatError, KeyUnreadable, OptionError
-from ..._base.formats.key_file_formats import COMBINED, DER, LEGACY, PKCS12, TRADITIONAL_DER
+from ..._base.formats.key_file_formats import COMBINED, DER, LEGACY, PEM, PKCS12, TRADITIONAL_DER, TRADITIONAL_PEM
 from ..._base.formats.names import join_first
 from ..._base.locations.location import KeyLocation
 from ..._base.messages import Message
 from ..._base.model import KeyFacts
 from ..._base.remedies import Remedy, offer
+from ..._pki.keys import file as key_file
 from ..._pki.keys import pem
 from ..._pki.usage import certificate_reading
 from ..._protocol.common import FileForm
@@ -48,9 +49,11 @@ class KeyFile:
     Attributes:
         format: The value of the option ``format`` that describes it.
         container: As in ``KeyFacts``.
-        alias, profile: The key's name and the ciphers in a keystore that can be rebuilt.
+        alias: The key's name in a keystore that can be rebuilt.
+        profile: The ciphers of such a keystore; ``legacy`` for encrypted PKCS#1 or SEC1.
         obstacle: Why a keystore cannot be rebuilt.
         other_content: What it has besides the key, its certificate and its chain.
+        is_default: It is PKCS#8 in PEM with a usage mark, as this collection writes a key unless it knows better.
     """
 
     path: str
@@ -61,6 +64,16 @@ class KeyFile:
     profile: str = ""
     obstacle: str | None = None
     other_content: tuple[str, ...] = ()
+    is_default: bool = False
+
+    @property
+    def encoding(self) -> str:
+        """The ``encoding`` of its form."""
+        if self.format == PKCS12:
+            return PKCS12
+        if self.container == "traditional":
+            return TRADITIONAL_DER if self.format == DER else TRADITIONAL_PEM
+        return DER if self.format == DER else PEM
 
 
 def inspect(item: KeyItem, facts: KeyFacts) -> KeyFile:
@@ -104,7 +117,16 @@ def _inspect_pem(item: KeyItem, content: bytes, facts: KeyFacts) -> KeyFile:
     returning = ("EC PARAMETERS", *(pem.CERTIFICATE if is_combined else ()))
     labels = [block.label for block in blocks if not block.label.endswith("PRIVATE KEY")]
     others = tuple(dict.fromkeys(label for label in labels if label not in returning))
-    return KeyFile(item["key"], COMBINED if is_combined else None, facts.key_id, facts.container, other_content=others)
+    has_legacy_cipher = facts.container == "traditional" and key_file.is_encrypted(content)
+    return KeyFile(
+        item["key"],
+        COMBINED if is_combined else None,
+        facts.key_id,
+        facts.container,
+        profile=LEGACY if has_legacy_cipher else "",
+        other_content=others,
+        is_default=facts.bound_usage is not None,
+    )
 
 
 def _certifies(block: pem.RawBlock, key_id: str) -> bool:
@@ -133,12 +155,13 @@ def review_listed(keys: Iterable[ExaminedKey]) -> list[KeyFile]:
 
 
 def describe_forms(files: Iterable[KeyFile]) -> dict[str, FileForm]:
-    """Return the forms of the DER files and keystores, by key ID. A PEM file leaves no choice."""
+    """Return the forms of the files by key ID, except the default one: each form costs a read of the vault."""
     forms = {}
     for file in files:
-        if file.format in (DER, PKCS12) and not file.obstacle:
-            encoding = TRADITIONAL_DER if file.container == "traditional" else file.format
-            forms[file.key_id] = FileForm(place=file.path, encoding=encoding, alias=file.alias, profile=file.profile)
+        if not (file.is_default or file.obstacle):
+            forms[file.key_id] = FileForm(
+                place=file.path, encoding=file.encoding, alias=file.alias, profile=file.profile
+            )
     return forms
 
 

@@ -129,6 +129,16 @@ def serialize_traditional_der(key: PrivateKey) -> bytes:
     )
 
 
+def serialize_traditional_pem(key: PrivateKey, passphrase: str | None) -> bytes:
+    """Return the same in PEM. With a passphrase, it has OpenSSL's traditional encryption: AES, and MD5 for its key."""
+    loaded = to_cryptography(key)
+    form = (serialization.Encoding.PEM, serialization.PrivateFormat.TraditionalOpenSSL)
+    if not passphrase:
+        return loaded.private_bytes(*form, serialization.NoEncryption())
+    with fips.translate("traditional PEM encryption (MD5)", "remove the item's profile", is_input_valid=True):
+        return loaded.private_bytes(*form, serialization.BestAvailableEncryption(passphrase.encode()))
+
+
 def bind_usage(key: PrivateKey, usage: str) -> PrivateKey:
     """Return a copy of the key whose key usage attribute is set to ``usage``."""
     info = pkcs8.bind_usage(pkcs8.parse(key.pkcs8), usage)

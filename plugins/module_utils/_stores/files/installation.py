@@ -74,10 +74,13 @@ def _encode(key: KeyToInstall) -> bytes:
         alias = key_file_formats.choose_alias(item["key"], item.get("alias"), key.form)
         profile = key_file_formats.choose_profile(item.get("profile"), key.form)
         return keystores.write(keystores.Keystore(marked, alias, profile=profile), key.certificates, item["passphrase"])
-    if file_format == key_file_formats.DER and _is_written_traditional(key):
-        return key_file.serialize_traditional_der(key.plaintext)
 
-    content = key_file.serialize(marked, item["passphrase"])
+    if not _is_written_traditional(key, file_format):
+        content = key_file.serialize(marked, item["passphrase"])
+    elif file_format == key_file_formats.DER:
+        return key_file.serialize_traditional_der(key.plaintext)
+    else:
+        content = key_file.serialize_traditional_pem(key.plaintext, item["passphrase"])
     if file_format == key_file_formats.DER:
         return pem.read_private_key_block(content).content
     if file_format == key_file_formats.COMBINED:
@@ -85,22 +88,31 @@ def _encode(key: KeyToInstall) -> bytes:
     return content
 
 
-def _choose_format(key: KeyToInstall) -> str | None:
-    """Return the item's format. Without one, a key that was in DER at this path, or is its old key, is so again."""
-    declared = key_bundles.choose_format(key.item)
-    form = key.form
-    if declared or form is None or form["encoding"] not in (key_file_formats.DER, key_file_formats.TRADITIONAL_DER):
-        return declared
+def _find_former_encoding(key: KeyToInstall) -> str | None:
+    """Return a key's noted encoding, if it returns to that path, becomes that path's old key, or has a format."""
+    if key.form is None:
+        return None
     destination = KeyLocation.of_item(key.item)
     paths = {os.path.normpath(destination.text), os.path.normpath(destination.without_rotation_suffix)}
-    return key_file_formats.DER if os.path.normpath(form["place"]) in paths else None
+    if key_bundles.choose_format(key.item) or os.path.normpath(key.form["place"]) in paths:
+        return key.form["encoding"]
+    return None
 
 
-def _is_written_traditional(key: KeyToInstall) -> bool:
-    """Return whether a key in DER is PKCS#1 or SEC1. These cannot be encrypted, so a passphrase overrules the note."""
-    was_traditional = key.form is not None and key.form["encoding"] == key_file_formats.TRADITIONAL_DER
+def _choose_format(key: KeyToInstall) -> str | None:
+    """Return the item's format. Without one, a key that was in DER is so again."""
+    was_der = _find_former_encoding(key) in (key_file_formats.DER, key_file_formats.TRADITIONAL_DER)
+    return key_bundles.choose_format(key.item) or (key_file_formats.DER if was_der else None)
+
+
+def _is_written_traditional(key: KeyToInstall, file_format: str | None) -> bool:
+    """Return whether a key is PKCS#1 or SEC1. Their encryption is weak, and only PEM has it, so the item must agree."""
+    traditional = (key_file_formats.TRADITIONAL_DER, key_file_formats.TRADITIONAL_PEM)
     has_that_form = key.plaintext.facts.algorithm.startswith(("rsa-", "ec-"))
-    return was_traditional and has_that_form and not key.item["passphrase"]
+    if _find_former_encoding(key) not in traditional or not has_that_form:
+        return False
+    accepts_encryption = key.item.get("profile") == key_file_formats.LEGACY and file_format != key_file_formats.DER
+    return accepts_encryption or not key.item["passphrase"]
 
 
 def _validate_existing_key(path: str, passphrase: str | None) -> KeyFacts | None:

@@ -11,7 +11,7 @@ ssh_keys.py has the rules for OpenSSH's format.
 from __future__ import annotations
 
 from ..._base import messages
-from ..._base.errors import FileError, record_missing_library
+from ..._base.errors import FileError
 from ..._base.fs import safe_files
 from ..._base.messages import Message
 from ..._base.model import KeyFacts
@@ -24,11 +24,6 @@ from ..._pki.usage import usages
 from ..._pki.usage.key_evidence import CertificateFacts
 from ..._protocol.key_rotation import KeyItem
 from . import ssh_keys
-
-try:
-    from cryptography.hazmat.primitives import serialization
-except ImportError as error:
-    record_missing_library(error)
 
 #: Blocks that do not depend on the key. A key file with the key's own certificate is refused (rotation_obstacles.py).
 _KEPT_LABELS = ("DH PARAMETERS", "X9.42 DH PARAMETERS", *pem.CERTIFICATE)
@@ -86,11 +81,8 @@ def _is_for_tls(leaf: CertificateFacts | None) -> bool:
 
 def _encode_traditional(content: bytes, passphrase: str | None) -> bytes:
     """Return a key file's key as PKCS#1 or SEC1 in PEM, encrypted if the file is."""
-    encryption: serialization.KeySerializationEncryption = serialization.NoEncryption()
-    if passphrase and key_file.is_encrypted(content):
-        encryption = serialization.BestAvailableEncryption(passphrase.encode())
-    key = key_file.to_cryptography(key_file.load(content, passphrase))
-    return key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.TraditionalOpenSSL, encryption)
+    new_passphrase = passphrase if key_file.is_encrypted(content) else None
+    return key_file.serialize_traditional_pem(key_file.load(content, passphrase), new_passphrase)
 
 
 def _match_encoding(old_content: bytes, new_content: bytes) -> bytes:

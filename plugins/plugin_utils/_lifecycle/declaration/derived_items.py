@@ -11,6 +11,7 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
 from ....module_utils._base.algorithms import NONSIGNING, choose_outgoing_usage
+from ....module_utils._base.formats import key_file_formats
 from ....module_utils._base.locations import spellings
 from ....module_utils._base.locations.location import KeyLocation, build_successor_name
 from ....module_utils._lifecycle.rotation import rotation_files, switch_files
@@ -83,6 +84,8 @@ def find_recovery_options(location: str, items: Mapping[str, Mapping[str, Any]])
     if _get_declared_location(location, items) in items:
         return item
     options = select_protection(item)
+    if item.get("profile") == key_file_formats.LEGACY:
+        options["profile"] = key_file_formats.LEGACY
     if certificate := _locate_rotated_certificate(location, item):
         options["certificate"] = certificate
     return options

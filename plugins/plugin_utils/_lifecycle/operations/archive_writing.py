@@ -162,7 +162,7 @@ def _index_hosts(host: ManagedHost) -> None:
 
 
 def _record_forms(host: ManagedHost, decisions: Iterable[ArchiveDecision], reply: Reply) -> None:
-    """Note how the DER files and keystores of these keys are encoded, except for the keys that are not archived."""
+    """Note how the files of these keys are encoded, except for the keys that are not archived."""
     reported = reply.relay.get("forms", {})
     archived_ids = [decision.key_id for decision in decisions if decision.state in ("seal", "archived")]
     forms = {key_id: reported[key_id] for key_id in archived_ids if key_id in reported}

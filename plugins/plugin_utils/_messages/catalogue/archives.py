@@ -92,7 +92,7 @@ ENTRIES = (
     Entry(
         "recovery-changes-ciphers",
         Kind.PROBLEM,
-        "A keystore has legacy ciphers, and recovery would write ones that its application may not read",
+        "A key's file has legacy ciphers, and recovery would write ones that its application may not read",
         "Set `profile: legacy` in the item",
     ),
     Entry(

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Note how a host's DER file or keystore encodes an archived key, so that recovery writes it alike (docs/formats.md).
+"""Note how a host's file encodes an archived key, so that recovery writes it alike (docs/formats.md).
 
 Each key has its own series on each host, because the files of one pattern differ, and outlive their application's
 pruning only here. A note is an unverified claim. The host that writes the file decides what it may choose
@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from functools import partial
 
-from .....module_utils._base.formats import canonical, paths
+from .....module_utils._base.formats import canonical, key_file_formats, paths
 from .....module_utils._protocol.common import FileForm
 from ...vault import numbered
 from ...vault.contract import Vault
@@ -32,10 +32,15 @@ def record(vault: Vault, host: str, forms: Mapping[str, FileForm]) -> None:
     contents = {
         _name_series(key_id, host): partial(_dump, form)
         for key_id, form in forms.items()
-        if form != known.get(key_id) and len("".join(map(str, form.values()))) <= _MAX_SIZE
+        if _is_new(form, known.get(key_id)) and len("".join(map(str, form.values()))) <= _MAX_SIZE
     }
     if contents:
         numbered.add(vault, paths.file_form, contents)
+
+
+def _is_new(form: FileForm, known: FileForm | None) -> bool:
+    """Return whether a form needs a note. A key without any returns as PKCS#8 in PEM."""
+    return form != known if known else form["encoding"] != key_file_formats.PEM
 
 
 def read(vault: Vault, hosts_by_key: Mapping[str, Iterable[str]]) -> dict[str, FileForm]:

@@ -49,9 +49,19 @@ def compare(files, **options) -> dict[str, str]:
 
 
 @pytest.mark.parametrize("is_rsa", [True, False])
-def test_pkcs1_and_sec1_in_pem_need_no_note_whatever_their_name(tmp_path, is_rsa):
+def test_pkcs1_and_sec1_in_pem_are_recognized_whatever_their_name(tmp_path, is_rsa):
     file = inspect(tmp_path / "enc-1.der", generate(private_format=PrivateFormat.TraditionalOpenSSL, is_rsa=is_rsa))
-    assert not compare([file]) and not file_forms.describe_forms([file])
+    assert file_forms.describe_forms([file])[file.key_id]["encoding"] == "traditional-pem"
+    assert not compare([file])
+
+
+def test_pkcs8_in_pem_is_described_unless_it_has_a_usage_mark(tmp_path):
+    content = generate()
+    foreign = inspect(tmp_path / "enc-1.pem", content)
+    marked = key_file.serialize(key_file.bind_usage(key_file.load(content), "key_agreement"))
+
+    assert file_forms.describe_forms([foreign])[foreign.key_id]["encoding"] == "pem"
+    assert not file_forms.describe_forms([inspect(tmp_path / "enc-2.pem", marked)])
 
 
 @pytest.mark.parametrize(
