@@ -3,6 +3,10 @@ breaking_changes:
   - >-
     apply, provision, archive - an archived key in encrypted PKCS#1 or SEC1 (``Proc-Type: 4,ENCRYPTED``) is the problem ``recovery-changes-ciphers``,
     because recovery would write PKCS#8, which its application may not read. Set ``profile: legacy`` in its item, and it returns as it was.
+  - >-
+    apply, provision, private_key - a key file whose item has no ``certificate``, such as a DKIM key, is lost if the vault last saw it at its path, and no run has
+    removed or delivered it. The run fails with ``KeyLost``, instead of generating a key that nobody knows. For hosts that you rebuild routinely, set
+    ``lost: replace`` in such items. The vault knows a signing key already, and a decryption key with ``archive: false`` from the next run on.
 bugfixes:
   - >-
     recover, key_recovery - a key in PKCS#1 or SEC1 returns in that form also in PEM, and a converted file returns in its new form. The next run of ``apply``

@@ -261,8 +261,8 @@ options:
         version_added: 1.2.0
       lost:
         description:
-          - What to do if the key is missing but O(vault) has an archived key for this location, or knows that a
-            token had a key there whose item has O(keys[].usage=certificate_signing) or no O(keys[].certificate).
+          - What to do if the key is missing but O(vault) has an archived key for this location, or last saw a key
+            there that no run has removed, and whose item is a CA's or has no O(keys[].certificate).
           - The roles also report a missing key as lost if its certificate, CSR or successor remains.
           - V(fail) does not generate a replacement. The task processes the other keys, then fails with the error class
             C(KeyLost) and shows the command that requests recovery.

@@ -303,28 +303,28 @@ def offer_replacement(key: str, key_id: str) -> Remedy:
 
 def explain_lost_ca_key(key: str, key_id: str) -> KeyLost:
     """Return the error for a CA's key that is missing."""
-    if KeyLocation.parse(key).file:
-        holder = "file"
-        bring_back = offer("Restore the file, and run this again", "restore_file", path=key)
-    else:
-        holder = "token"
-        bring_back = offer("Attach the token that has it, and run this again", "correct")
-    start_anew = offer_replacement(key, key_id)
+    holder = "file" if KeyLocation.parse(key).file else "token"
+    remedy = _offer_return(key) + f". If that {holder} is gone for good, " + offer_replacement(key, key_id)
     return KeyLost(
         f"A CA's key is lost, and no replacement was generated in its place: {key} (key {key_id[:16]}...). The other "
         "keys were processed. A signing key is never archived",
-        bring_back + f". If that {holder} is gone for good, " + start_anew + ", which needs a new CA certificate.",
+        remedy + ", which needs a new CA certificate.",
     )
 
 
-def explain_lost_token_key(key: str, key_id: str) -> KeyLost:
-    """Return the error for another key that is missing from its token, and is not archived."""
-    bring_back = offer("Attach the token that has it, and run this again", "correct")
+def explain_lost_unarchived_key(key: str, key_id: str) -> KeyLost:
+    """Return the error for another key that is missing, and is not archived."""
     return KeyLost(
         f"A key is lost, and no replacement was generated in its place: {key} (key {key_id[:16]}...). The other keys "
         "were processed. It is not archived",
-        bring_back + ". If it is gone for good, " + offer_replacement(key, key_id) + ".",
+        _offer_return(key) + ". If it is gone for good, " + offer_replacement(key, key_id) + ".",
     )
+
+
+def _offer_return(key: str) -> Remedy:
+    if KeyLocation.parse(key).file:
+        return offer("Restore the file, and run this again", "restore_file", path=key)
+    return offer("Attach the token that has it, and run this again", "correct")
 
 
 def explain_loss(vault: Vault | None, host: str, inventory: Sequence[str], lost: Mapping[str, str]) -> KeyLost:

@@ -61,7 +61,7 @@ from ..._ansible.managed_host import KeyJob, ManagedHost, Placement
 from ..._ansible.outcomes import Outcome
 from ..._custody.archive import displaced_keys, lost_keys
 from ..._custody.membership import absence_recording, allowed_groups
-from ..._state.ledger import overwrites, replaced_keys, signing_register, standing
+from ..._state.ledger import holdings, overwrites, replaced_keys, signing_register, standing
 from ..._state.ledger.commands import format_rotation_option
 from ..._state.ledger.entries import item_descriptions, key_notes, observed_keys, token_users
 from ..._state.ledger.known_roots import KnownRoot
@@ -147,9 +147,15 @@ def _generate(job: Generation) -> Outcome[protocol.Row]:
     _check_preconditions(job)  # 1
     known = _read_known_keys(job)
     waived = [item["key"] for item in job.items if item["state"] == "absent" and item["destroy_unarchived"]]
-    expected = _release_identities(host, waived, known.expected)
+    known = replace(known, expected=_release_identities(host, waived, known.expected))
+    if writes_vault:  # before the removal, so that a key does not count as lost after a kill
+        token_users.record_files(
+            host.vault, host.name, dict.fromkeys(unarchived_keys.list_released_files(job.items), "")
+        )
 
     with host.log.refusals_recorded("provision", []):
+        known = known.expect_files(_find_missing_registered_keys(job, known))
+        expected = known.expected
         _refuse_new_keys(job, expected)
         _refuse_stray_secrets(job, expected)
         _refuse_doubtful_groups(job, expected)
@@ -162,6 +168,7 @@ def _generate(job: Generation) -> Outcome[protocol.Row]:
     findings = _compare_with_vault(job, reply, known, expected)
     if writes_vault:
         _record_token_users(job, findings)
+        token_users.record_files(host.vault, host.name, generation_plans.plan_files(job.items, findings, known))
     if host.vault is not None:
         try:
             _check_signing_keys(job, reply)  # 4
@@ -201,10 +208,10 @@ def _read_known_keys(job: Generation) -> KnownKeys:
     others = job.placement.other_locations
     archived = lost_keys.find_expected_keys(host, locations, job.placement)
     on_tokens = unarchived_keys.find_former(host.vault, host.name, job.items, others)
-    ca_files = unarchived_keys.find_former_ca_files(host.vault, host.name, job.items)
+    in_files = unarchived_keys.find_former_files(host.vault, host.name, job.items, archived.in_task)
     if_missing = _find_conflicts(job, dict.fromkeys(locations))
     archived = archived.omit_banned(host.vault, if_missing)  # a sharer has replaced such a key, and its key is expected
-    return generation_plans.combine_known_keys(job.items, archived, on_tokens, ca_files, if_missing)
+    return generation_plans.combine_known_keys(job.items, archived, on_tokens, in_files, if_missing)
 
 
 def _compare_with_vault(job: Generation, reply: _Reply, known: KnownKeys, expected: lost_keys.ExpectedKeys) -> Findings:
@@ -280,9 +287,23 @@ def _find_moved_roots(job: Generation, expected: lost_keys.ExpectedKeys) -> dict
     unknown = {item["key"] for item in job.items}.intersection(job.roots.subjects).difference(expected.in_task)
     if not unknown:
         return {}
+    return undeclared_roots.find(vault, job.roots, _select_empty(job, expected, unknown))
+
+
+def _find_missing_registered_keys(job: Generation, known: KnownKeys) -> dict[str, str]:
+    """Return, by path, the missing keys without a certificate that only the signing register knows."""
+    host = job.host
+    if host.vault is None:
+        return {}
+    unrecorded = unarchived_keys.list_unrecorded_files(host.vault, host.name, job.items, known.in_files)
+    empty = _select_empty(job, known.expected, unrecorded) if unrecorded else []
+    return holdings.find_registered_file_keys(host.vault, host.name, empty) if empty else {}
+
+
+def _select_empty(job: Generation, expected: lost_keys.ExpectedKeys, locations: Collection[str]) -> list[str]:
+    """Ask the host at which of these locations it would generate a key, because there is none."""
     reply, _expected = _call_host(job, expected, {"announce": True})
-    missing = [row["key"] for row in reply.results if row["key"] in unknown and row["action"] == "created"]
-    return undeclared_roots.find(vault, job.roots, missing)
+    return [row["key"] for row in reply.results if row["key"] in locations and row["action"] == "created"]
 
 
 def _list_kept_keys(job: Generation, reply: _Reply, held: Mapping[str, str]) -> list[displaced_keys.FoundKey]:

@@ -31,11 +31,12 @@ class KnownKeys:
     """The keys that the vault knows at the task's locations, before the host's work.
 
     Attributes:
-        expected: The keys that are lost if they are missing: archived keys, CAs' keys, and keys that other hosts share.
+        expected: The keys that are lost if they are missing: archived keys, ``unarchived``, and shared keys.
         former: The keys that the host last had on tokens, and that are not archived.
         recorded: The former keys and the archived keys.
         unarchived: The expected keys that no agent can recover: those of CAs, and others that unarchived_keys.py names.
         if_missing: The conflict with a sharer that arises if a key is missing that is not archived.
+        in_files: The keys that the host last had in the files of CAs, and of items without a certificate.
     """
 
     expected: ExpectedKeys
@@ -43,6 +44,12 @@ class KnownKeys:
     recorded: Mapping[str, str]
     unarchived: Mapping[str, str]
     if_missing: Mapping[str, Conflict]
+    in_files: Mapping[str, str]
+
+    def expect_files(self, key_ids: Mapping[str, str]) -> KnownKeys:
+        """Return a copy that also expects these keys, which have no archive."""
+        expected = replace(self.expected, in_task={**self.expected.in_task, **key_ids})
+        return replace(self, expected=expected, unarchived={**self.unarchived, **key_ids})
 
 
 @dataclass(frozen=True)
@@ -81,17 +88,17 @@ def combine_known_keys(
     items: Iterable[protocol.KeyItem],
     archived: ExpectedKeys,
     on_tokens: Mapping[str, str],
-    ca_files: Mapping[str, str],
+    in_files: Mapping[str, str],
     if_missing: Mapping[str, Conflict],
 ) -> KnownKeys:
     """Combine what the vault knows. An archived key takes precedence over a token's former key, and over a sharer's.
 
     Args:
-        on_tokens, ca_files: The keys that the host last had on tokens, and in the files of CAs.
+        on_tokens, in_files: The keys that the host last had on tokens, and in the files that it must keep.
         if_missing: The conflict with a sharer that arises if the host finds no key.
     """
     former = {location: key_id for location, key_id in on_tokens.items() if location not in archived.in_task}
-    unarchived = {**unarchived_keys.select_expected(items, former), **ca_files}
+    unarchived = unarchived_keys.select_expected(items, {**former, **in_files})
     conflicts = {location: conflict for location, conflict in if_missing.items() if location not in archived.in_task}
     sharers_keys = {location: conflict.key_id for location, conflict in conflicts.items()}
     return KnownKeys(
@@ -100,6 +107,7 @@ def combine_known_keys(
         recorded={**former, **archived.in_task},
         unarchived=unarchived,
         if_missing=conflicts,
+        in_files=in_files,
     )
 
 
@@ -135,6 +143,15 @@ def plan_locations(
     given_up = [item["key"] for item in items if item["shared_hsm"] and findings.held.get(item["key"]) == ""]
     locations.update(dict.fromkeys(_select_successors(given_up, archived), ""))
     return locations
+
+
+def plan_files(items: Iterable[protocol.KeyItem], findings: Findings, known: KnownKeys) -> dict[str, str]:
+    """Return the key to expect from now on in each file without a certificate, unless the vault already does."""
+    key_ids = {**known.unarchived, **findings.accepted}
+    archived_ids = set(known.expected.on_host.values())
+    paths = key_ids.keys() & unarchived_keys.list_uncertified_files(items)
+    changed = [path for path in sorted(paths) if key_ids[path] != known.in_files.get(path)]
+    return {path: key_ids[path] for path in changed if key_ids[path] not in archived_ids}
 
 
 def select_accepted_losses(items: Iterable[protocol.KeyItem], findings: Findings) -> dict[str, str]:
@@ -181,5 +198,5 @@ def explain_unarchived_losses(
         elif location in ca_locations:
             errors[location] = lost_keys.explain_lost_ca_key(location, key_id)
         elif location in unarchived:
-            errors[location] = lost_keys.explain_lost_token_key(location, key_id)
+            errors[location] = lost_keys.explain_lost_unarchived_key(location, key_id)
     return errors

@@ -274,8 +274,9 @@ def _require_unshared(job: Switching, rows: Sequence[CheckedRow]) -> None:
 
 
 def _record_token_keys(job: Switching, rows: Iterable[protocol.Row]) -> None:
-    """Note the new keys on tokens. Until ``_record_finished``, only the location notes have the archived old keys.
+    """Note the new keys on tokens, and those in files without a certificate.
 
+    Until ``_record_finished``, only the location notes have the archived old keys.
     A key on a shared HSM is noted when its rotation is finished. Until then, no other host destroys the old one.
     """
     shared = _list_shared(job)
@@ -285,6 +286,8 @@ def _record_token_keys(job: Switching, rows: Iterable[protocol.Row]) -> None:
         if row["key"] not in shared:
             keys[row["key"]] = new_key_id
     token_users.record(job.host.vault, job.host.name, keys)
+    uncertified = [item["key"] for item in job.items if item["key"] in keys and not item["certificate"]]
+    token_users.record_files(job.host.vault, job.host.name, {key: keys[key] for key in uncertified})
 
 
 def _list_shared(job: Switching) -> set[str]:

@@ -75,7 +75,9 @@ def select_lost(vault: Vault | None, missing: Mapping[str, str]) -> dict[str, st
 
 
 def find_lost(vault: Vault, host: str, found: Mapping[str, str | None]) -> dict[str, str]:
-    """Return, by location, the IDs of the archived keys that these locations of a host lack.
+    """Return, by location, the IDs of the keys that a host lacks at these locations, whose items have no certificate.
+
+    A key without an archive is only lost if its location is empty.
 
     Args:
         found: By location, the ID of the key that is there, or None.
@@ -83,7 +85,13 @@ def find_lost(vault: Vault, host: str, found: Mapping[str, str | None]) -> dict[
     if not found:
         return {}
     expected = _select(location_notes.find_expected(vault, host), found)
-    return select_lost(vault, {location: key_id for location, key_id in expected.items() if key_id != found[location]})
+    missing = {location: key_id for location, key_id in expected.items() if key_id != found[location]}
+    empty = [location for location, key_id in found.items() if not key_id and location not in expected]
+    if empty:
+        last_seen = _select(holdings.find_token_keys(vault, host).current, empty)
+        last_seen.update(holdings.find_last_file_keys(vault, host, empty))
+        missing.update({location: key_id for location, key_id in last_seen.items() if key_id})
+    return select_lost(vault, missing)
 
 
 def list_last_found(keys: observed_keys.ObservedKeys) -> dict[str, str]:
@@ -151,6 +159,7 @@ def _find_missing_unnoted(vault: Vault, absent: FleetKeys, recovered: FleetKeys)
     missing = []
     for host in sorted(hosts):
         known = _select(registered.get(host, {}), absent[host])
+        known.update(holdings.find_last_file_keys(vault, host, absent[host]))
         known.update({location: key_id for location, key_id in absent[host].items() if key_id})
         if any(KeyLocation.parse(location).file is None for location in absent[host]):
             known.update(_select(holdings.find_token_keys(vault, host).current, absent[host]))

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 
 from ....module_utils._base.locations import spellings
 from ..vault.contract import Vault
-from . import location_notes, signing_register, slot_notes, standing
+from . import location_notes, records, signing_register, slot_notes, standing
 from .entries import key_notes, observed_keys, token_users
 from .entries.key_notes import KnownCertificate, Replacement
 from .entries.token_users import TokenKeys
@@ -113,9 +113,27 @@ def find_last_token_keys(
     if unrecorded_usages and not standing.read_host(vault, host).is_rebuilt:
         earlier = _select(_read_certified(vault, host), declared)
         if _CA_USAGE in unrecorded_usages:
-            earlier.update(_select(_read_registered_ca_keys(vault, host), declared))
+            earlier.update(_select(_read_registered_keys(vault, host, [_CA_USAGE]), declared))
         known = {**earlier, **known}
     return {location: known[location] for location in usages if known.get(location)}
+
+
+def find_last_file_keys(vault: Vault, host: str, key_paths: Collection[str]) -> dict[str, str]:
+    """Return, by path, the ID of the key that the host last had in each file whose item has no certificate.
+
+    The ID is empty if the key was given up, or is archived: the location notes decide where an archived key belongs.
+    """
+    known = _select(find_token_keys(vault, host).files, key_paths) if key_paths else {}
+    revisions = records.read_revisions(vault, set(known.values()) - {""})
+    return {path: "" if revisions.get(key_id) else key_id for path, key_id in known.items()}
+
+
+def find_registered_file_keys(vault: Vault, host: str, key_paths: Iterable[str]) -> dict[str, str]:
+    """Return, by path, the ID of the last signing key in each file, unless it was removed. Reads the whole register."""
+    if standing.read_host(vault, host).is_rebuilt:
+        return {}
+    known = _select(_read_registered_keys(vault, host, signing_register.SIGNING_USAGES), key_paths)
+    return {path: key_id for path, key_id in known.items() if key_id}
 
 
 def find_last_ca_files(vault: Vault, host: str, key_paths: Iterable[str]) -> dict[str, str]:
@@ -125,7 +143,7 @@ def find_last_ca_files(vault: Vault, host: str, key_paths: Iterable[str]) -> dic
     known = observed_keys.list_certified(observed)
     # A run that finds the key missing forgets its certificate. Only then is the whole register read.
     if any(path not in known for path in recorded_paths):
-        known = {**_read_registered_ca_keys(vault, host), **known}
+        known = {**_read_registered_keys(vault, host, [_CA_USAGE]), **known}
     return {path: known[path] for path in recorded_paths if known.get(path)}
 
 
@@ -179,11 +197,11 @@ def _select(key_ids: Mapping[str, str], declared: Iterable[str]) -> dict[str, st
     return {location: key_ids[stored] for location, stored in spellings.match(declared, key_ids).items()}
 
 
-def _read_registered_ca_keys(vault: Vault, host: str) -> dict[str, str]:
-    """Return, by location, the ID of the host's latest CA key; empty if it was removed on purpose."""
+def _read_registered_keys(vault: Vault, host: str, usages: Collection[str]) -> dict[str, str]:
+    """Return, by location, the ID of the host's latest key with such a usage; empty if it was removed on purpose."""
     key_ids = {}
     for entry in sorted(signing_register.iterate_proven(vault, host), key=lambda entry: entry.created):
-        if entry.usage == _CA_USAGE:
+        if entry.usage in usages:
             key_ids[entry.place] = entry.key_id
     if not key_ids:
         return {}

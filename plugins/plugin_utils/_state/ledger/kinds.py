@@ -586,7 +586,7 @@ KINDS = (
     ),
     Kind(
         "token_keys",
-        "list of keys on tokens",
+        "list of keys on tokens or without certificates",
         "signing/token/<id32><n12>",
         "keyops-journal",
         _OBSERVERS,

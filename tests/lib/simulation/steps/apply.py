@@ -9,6 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from simulation import hosts
+from simulation.checks.transition import require
 from simulation.choices import Choices
 from simulation.hosts import Host
 from simulation.player.runs import Run, describe_scheduled_run
@@ -58,6 +59,25 @@ def lose_key_and_apply(simulation: Simulation, choices: Choices) -> None:
         item["lost"] = "replace"
         simulation.run(chosen.command)
         del item["lost"]
+
+
+@step("routine", weight=0.5)
+def lose_uncertified_key(simulation: Simulation, choices: Choices) -> None:
+    """Add a key without a certificate, as for DKIM. Lose it, replace it on request, and remove it again."""
+    available = [host for host in simulation.world.hosts if host.is_reachable and not host.is_out_of_service]
+    host = choices.one("host", [host for host in available if "dkim" not in host.items])
+    item = {"key": str(host.keys_dir / "dkim.key"), "usage": "signature", "algorithm": "ec-p256"}
+    command = Run("apply", limit=host.name)
+    host.declare("dkim", item)
+    if simulation.run(command).succeeded and host.has_key(item["key"]):
+        host.delete_key(item["key"])
+        is_reported = not simulation.run(command).succeeded
+        require(is_reported and not host.has_key(item["key"]), "1: lost key replaced", f"{item['key']} on {host.name}")
+        item["lost"] = "replace"
+        simulation.run(command)
+    item["state"] = "absent"
+    if simulation.run(command).succeeded:
+        del host.items["dkim"]
 
 
 def _list_signing_files(host: Host) -> list[str]:

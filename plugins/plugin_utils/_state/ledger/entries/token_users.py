@@ -9,6 +9,7 @@ Each host has a journal of its key locations on tokens, and each key has notes t
 - A host is named in a key's notes before its journal has the key, so no reader misses it.
 - A successor has no user until it is activated, since every host of a shared token sees it. The host that
   activates it first adds it to the journals of all sharers, which have both keys until they record the new one.
+- The journal also has the key files whose items have no certificate, because nothing else may show that they exist.
 - These are unverified claims. A false one keeps a key on a token, until that key is banned or the host is retired.
 """
 
@@ -26,6 +27,7 @@ from ...vault.open import EmptyVault
 from . import notes
 
 _USER_FORMAT = "keyops-token-user/1"
+_FILE_MEMBER = "file_key_id"
 
 
 @dataclass(frozen=True)
@@ -35,10 +37,12 @@ class TokenKeys:
     Attributes:
         current: The key IDs by location. An empty ID means that the host has given the location up.
         incoming: By location, the ID of the key that is replacing the current one on a shared HSM.
+        files: The same as ``current``, by path, for the key files whose items have or had no certificate.
     """
 
     current: Mapping[str, str] = field(default_factory=dict)
     incoming: Mapping[str, str] = field(default_factory=dict)
+    files: Mapping[str, str] = field(default_factory=dict)
 
     def list_key_ids(self, identity: str) -> list[str]:
         """Return the ID of the key at the location with this identity, and then that of a key which is replacing it."""
@@ -84,6 +88,20 @@ def record(vault: Vault | None, host: str, keys: Mapping[str, str], others: Iter
     journal.update(vault, paths.token_keys, notes.hash_host(host), revise)
 
 
+def record_files(vault: Vault | None, host: str, keys: Mapping[str, str]) -> None:
+    """Note which key a host has at each of these locations that is a file. An empty ID gives up a noted one."""
+    locations = {location: KeyLocation.parse(location) for location in keys}
+    changes = {parsed.normal_form: keys[location] for location, parsed in locations.items() if parsed.file}
+    if vault is None or isinstance(vault, EmptyVault) or not changes:
+        return
+
+    def revise(table: journal.Table) -> journal.Entries:
+        noted = {path: key_id for path, key_id in changes.items() if key_id or path in table.entries}
+        return {**table.entries, **{path: {_FILE_MEMBER: key_id} for path, key_id in noted.items()}}
+
+    journal.update(vault, paths.token_keys, notes.hash_host(host), revise)
+
+
 def record_successor(vault: Vault, host: str, location: str, key_id: str, next_key_id: str) -> None:
     """Note that a host also has the key that is about to replace its key ``key_id`` on a shared HSM."""
     identity = KeyLocation.parse(location).identity
@@ -100,7 +118,9 @@ def record_successor(vault: Vault, host: str, location: str, key_id: str, next_k
 
 def release_all(vault: Vault, host: str) -> None:
     """Note that a host has none of its keys any longer, so that they do not count if its name is used again."""
-    record(vault, host, dict.fromkeys(read_journals(vault, [host])[host].current, ""))
+    known = read_journals(vault, [host])[host]
+    record(vault, host, dict.fromkeys(known.current, ""))
+    record_files(vault, host, dict.fromkeys(known.files, ""))
 
 
 def read_journals(vault: Vault, hosts: Iterable[str]) -> dict[str, TokenKeys]:
@@ -108,7 +128,11 @@ def read_journals(vault: Vault, hosts: Iterable[str]) -> dict[str, TokenKeys]:
     hosts_by_digest = {notes.hash_host(host): host for host in hosts}
     journals = {}
     for digest, table in journal.read(vault, paths.token_keys, hosts_by_digest).items():
-        journals[hosts_by_digest[digest]] = TokenKeys(_parse_table(table), _parse_table(table, "next_key_id"))
+        journals[hosts_by_digest[digest]] = TokenKeys(
+            current=_parse_table(table),
+            incoming=_parse_table(table, "next_key_id"),
+            files=_parse_table(table, _FILE_MEMBER),
+        )
     return journals
 
 

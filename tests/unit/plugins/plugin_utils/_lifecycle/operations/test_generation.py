@@ -346,7 +346,7 @@ def test_the_policy_needs_no_prediction_if_the_options_decide(site):
     assert "announce" not in site.requests[0]
 
     with pytest.raises(errors.PolicyRefused):
-        site.run([build_item(algorithm="ec-p384")])
+        site.run([build_item(OTHER_FILE, algorithm="ec-p384")])
 
 
 def test_a_predicted_key_is_generated_only_if_the_policy_allows_it(site):

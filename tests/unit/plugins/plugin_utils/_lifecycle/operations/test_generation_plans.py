@@ -155,10 +155,10 @@ def test_a_host_that_gives_up_a_shared_key_gives_up_its_successor(shared_hsm, he
         ({}, [], {}, None),
         ({"certificate_authority": True}, [], {}, lost_keys.explain_lost_ca_key(KEY, "lost")),
         ({"usage": "certificate_signing"}, [KEY], {}, lost_keys.explain_lost_ca_key(KEY, "lost")),
-        ({}, [KEY], {}, lost_keys.explain_lost_token_key(KEY, "lost")),
+        ({}, [KEY], {}, lost_keys.explain_lost_unarchived_key(KEY, "lost")),
         ({"certificate_authority": True}, [KEY], {KEY: ROOT}, undeclared_roots.explain(KEY, ROOT)),
     ],
-    ids=["archived", "declared CA", "recorded CA", "other key on a token", "moved root"],
+    ids=["archived", "declared CA", "recorded CA", "other key", "moved root"],
 )
 def test_a_lost_key_without_an_archive_has_its_own_message(options, unarchived, moved_roots, error):
     items = [build_item(**options)]
