@@ -7,7 +7,13 @@ breaking_changes:
     apply, provision, private_key - a key file whose item has no ``certificate``, such as a DKIM key, is lost if the vault last saw it at its path, and no run has
     removed or delivered it. The run fails with ``KeyLost``, instead of generating a key that nobody knows. For hosts that you rebuild routinely, set
     ``lost: replace`` in such items. The vault knows a signing key already, and a decryption key with ``archive: false`` from the next run on.
+  - >-
+    retire_host - it stops for an unreadable file in which the vault last saw one of the host's keys, such as an encrypted old key of your own play, instead of
+    passing with that key left on the host. Give the file an item with its passphrase, or move it off the host.
 bugfixes:
   - >-
     recover, key_recovery - a key in PKCS#1 or SEC1 returns in that form also in PEM, and a converted file returns in its new form. The next run of ``apply``
     notes the form of the keys that are already archived.
+  - >-
+    compromise - the revocation waits for a key that the run cannot read, such as the keystore or token of your own play, if the vault last saw the stolen key
+    there. It no longer revokes a certificate that the service still uses.

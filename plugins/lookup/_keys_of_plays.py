@@ -31,6 +31,7 @@ RETURN = r"""
 _raw:
   description:
     - One dictionary with C(near_keys) and C(files), for the option C(search) of the module C(private_key_info).
+    - C(files) also has each file in which the vault last saw a key, since an old key outlives its item.
     - Both are empty if the vault cannot be read.
   type: list
   elements: dict
@@ -45,7 +46,7 @@ from ansible.plugins.lookup import LookupBase
 from ..module_utils._base import mistaken_secrets, option_specs
 from ..module_utils._base.errors import KeyopsError
 from ..plugin_utils._ansible import validation
-from ..plugin_utils._state.ledger import key_managers
+from ..plugin_utils._state.ledger import holdings, key_managers
 from ..plugin_utils._state.ledger.key_managers import KeyManagers
 from ..plugin_utils._state.vault.open import open_vault
 from ..plugin_utils._state.vault.servers import outages
@@ -60,18 +61,20 @@ class LookupModule(LookupBase):
         host = (variables or {})["inventory_hostname"]
         try:
             with outages.enter(outages.Task("lookup", waits=False)):  # the next task does the waiting
-                managers = _read_managers(terms[0], host)
+                managers, last_seen = _read_vault(terms[0], host)
         except KeyopsError:  # the next task meets the same error, and reports it before anything is changed
-            managers = KeyManagers(host)
+            managers, last_seen = KeyManagers(host), []
         near_keys = recorded_copies.list_near_keys_of_plays(managers)
-        return [{"near_keys": near_keys, "files": recorded_copies.list_files_of_plays(managers)}]
+        files = sorted({*recorded_copies.list_files_of_plays(managers), *last_seen})
+        return [{"near_keys": near_keys, "files": files}]
 
 
-def _read_managers(vault_option: object, host: str) -> KeyManagers:
+def _read_vault(vault_option: object, host: str) -> tuple[KeyManagers, list[str]]:
+    """Return the descriptions of a host's items, and the files in which the vault last saw its keys."""
     if not isinstance(vault_option, Mapping):
-        return KeyManagers(host)
+        return KeyManagers(host), []
     params, _advice = validation.read(option_specs.VAULT, {"vault": dict(vault_option)})
     mistaken_secrets.check_header_secret("vault.token", params["vault"]["token"])
     vault = open_vault(params["vault"], check_mode=True, may_create=False, allow_missing=True)
     with contextlib.closing(vault):
-        return key_managers.read(vault, host, ())
+        return key_managers.read(vault, host, ()), list(holdings.find_last_seen_files(vault, [host])[host])

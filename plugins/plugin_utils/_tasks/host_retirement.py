@@ -9,7 +9,7 @@
    that other hosts hold (foreign_keys.py, token_removal.py), and the keys of CAs (retiring_cas.py).
 2. Each of the host's keys to which data may be encrypted, and each key that the host has ever archived, must be
    recoverable by the current agents, unless it is waived or written off. Otherwise nothing is changed. The same holds
-   while the host has a key file whose passphrase only a team's play has.
+   while the host cannot read a file of a team's play, or one in which the vault last saw one of its keys.
 3. Certificates are revoked only for keys that are retired with the host (ending_keys.py, unseen_hosts.py).
 4. With ``record`` or ``finish``, the host is recorded as retired, so that no later run generates keys on it.
 5. With ``finish``, the host's state directory is removed, and the vault no longer expects any key on the host.
@@ -487,7 +487,7 @@ def _plan_removal(
     proven = known.proven[host]
     is_searched = params["found"] is not None
     managers = key_managers.read(task.vault if is_searched else None, host, task.list_key_locations(host) or ())
-    selection = _select_keys(search, proven, declared, params["expendable"], managers, task.inventory)  # 1
+    selection = _select_keys(task, search, proven, declared, managers)  # 1
     sharing = _read_token_sharing(task, states, host, declared, selection.to_remove, known.on_shared_hsms[host])  # 2
     keys = _divide_keys(selection, sharing, proven, declared, task.is_issuer)
     keys = keys.keep_files(ownership.find_kept_files(keys.to_remove))  # 3
@@ -536,16 +536,17 @@ def _list_left_on_tokens(
 
 
 def _select_keys(
+    task: ControllerTask[protocol.Options],
     search: HostSurvey,
     proven: frozenset[str],
     declared: Sequence[Declaration],
-    waived: Collection[str],
     managers: KeyManagers,
-    inventory: Sequence[str],
 ) -> retiring_keys.Selection:
     """Sort the locations of a retiring host. The predecessors of an item with ``old_keys: keep`` stay."""
     kept = retiring_keys.list_items_that_keep(declared)
-    selection = retiring_keys.select(search, proven, waived, managers, inventory)
+    has_unreadable = any(key.key_id is None for key in search.keys)
+    last_seen = holdings.find_last_seen_files(task.vault, [search.name])[search.name] if has_unreadable else {}
+    selection = retiring_keys.select(search, proven, task.params["expendable"], managers, task.inventory, last_seen)
     predecessors = [item.key.path for item in selection.to_remove if item.is_kept_predecessor(kept)]
     to_remove = [item for item in selection.to_remove if not item.is_kept_predecessor(kept)]
     return replace(selection, to_remove=to_remove, staying=[*selection.staying, *predecessors])

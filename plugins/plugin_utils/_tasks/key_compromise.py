@@ -148,7 +148,7 @@ def _run_theft(task: ControllerTask[protocol.Options], history: HistoryIndex, me
     changed |= _ban_keys(task, key_ids, host_key_ids)
 
     managers = key_managers.read_plays(task.vault, fleet, task.list_key_locations)
-    copies = {host: stolen_copies.find(search, key_ids, managers[host]) for host, search in searches.items()}
+    copies = _find_copies(task, searches, key_ids, managers)
     _excuse_offline_cas(task, history, key_ids | unknown, copies)
     certificates = list(given_certificates)
     for search in searches.values():
@@ -157,6 +157,10 @@ def _run_theft(task: ControllerTask[protocol.Options], history: HistoryIndex, me
 
     survey = _survey_stolen_keys(task, history, key_ids)
     undecided = _list_undecided_keys(task, history, key_ids)
+    evidence = KeyEvidence(task.vault, key_ids, survey.archives)
+    on_tokens = unsearched_holders.list_on_tokens(evidence, searches, managers, task.inventory)
+    for step in filter(unsearched_holders.is_used_by_play, on_tokens):
+        copies[step.host].assumed_in_use.add(step.key_id)
     revoked = _record_revocations(task, history, survey, key_ids, copies)  # 4
     files = recorded_copies.find_files(task.vault, survey.archives, key_ids, fleet)
     old_hsm_keys = _find_old_hsm_keys(task, searches, undecided)
@@ -168,9 +172,7 @@ def _run_theft(task: ControllerTask[protocol.Options], history: HistoryIndex, me
     still_open += _list_for_hosts(task, survey, key_ids, unknown, copies)
     still_open += _list_for_agents_and_rebuilding(task, survey, key_ids)
     still_open += compromise_steps.list_for_old_hsm_keys(old_hsm_keys)
-    still_open += recorded_copies.list_unreadable(files, searches, copies, managers)
-    evidence = KeyEvidence(task.vault, key_ids, survey.archives)
-    still_open += recorded_copies.list_for_plays(evidence, files, searches, copies, managers, task.inventory)
+    still_open += recorded_copies.list_unreadable(copies)
     # The reported host is searched only once it is rebuilt, and its services then have no stolen key.
     not_rebuilt = {host: search for host, search in searches.items() if host != params["host"]}
     still_open += recorded_copies.list_for_services_of_plays(evidence, files, not_rebuilt, managers, task.inventory)
@@ -184,7 +186,7 @@ def _run_theft(task: ControllerTask[protocol.Options], history: HistoryIndex, me
         still_open += _list_for_other_vaults(task, fleet, searches, key_ids)
         still_open += certificates_of_stolen_cas.list_obligations(task.vault, ca_key_ids, managers, task.inventory)
     if params.get("_playbook_step") in protocol.REPORTING_STEPS:
-        still_open += unsearched_holders.list_on_tokens(evidence, searches, managers, task.inventory)
+        still_open += on_tokens
         still_open += _list_from_vault(task, survey, key_ids, copies, still_open)
 
     sections = _list_sections(task, survey, key_ids, undecided, old_hsm_keys, copies, revoked, disks)
@@ -208,6 +210,21 @@ def _run_theft(task: ControllerTask[protocol.Options], history: HistoryIndex, me
         "_just_revoked": sorted(revoked.newly_revoked),
         **_report_obligations(task, still_open, crl_files),
         "lines": _finish_report(task, sections, still_open, advice),
+    }
+
+
+def _find_copies(
+    task: ControllerTask[protocol.Options],
+    searches: Mapping[str, HostSurvey],
+    key_ids: Collection[str],
+    managers: Mapping[str, key_managers.KeyManagers],
+) -> FleetCopies:
+    """Sort the locations of each searched host. The vault stands in for the files that a host cannot read."""
+    with_unreadable = [host for host, search in searches.items() if any(key.key_id is None for key in search.keys)]
+    last_seen = holdings.find_last_seen_files(task.vault, with_unreadable)
+    return {
+        host: stolen_copies.find(search, key_ids, managers[host], last_seen.get(host))
+        for host, search in searches.items()
     }
 
 
@@ -412,7 +429,7 @@ def _list_from_vault(
     """Return what the vault shows for the stolen keys, and the run's own obligations in ``found`` do not cover."""
     hosts = set(host_keys.list_in_service(task.vault, {*task.hosts, "localhost"}))
     recorded = unfinished_incidents.find_for_stolen_keys(task.vault, survey.archives, key_ids, hosts)
-    keys_in_use = {key.key_id for key in stolen_copies.list_in_use(copies)}
+    keys_in_use = stolen_copies.collect_used_ids(copies)
     evidence = KeyEvidence(task.vault, key_ids, survey.archives)
     steps = list(recorded_obligations.list_for_theft(recorded, found, keys_in_use, lambda host: host in copies))
 
@@ -700,8 +717,7 @@ def _record_revocations(
     params = task.params
     keys_in_use = set()
     if not params["revoke_first"]:
-        in_use = stolen_copies.list_in_use_by_plays(copies) if task.check_mode else stolen_copies.list_in_use(copies)
-        keys_in_use = {key.key_id for key in in_use}
+        keys_in_use = stolen_copies.collect_used_ids(copies, presumes_rotation=task.check_mode)
 
     certificates = revocations.read_certificates(task.vault, survey, key_ids, ())
     encoded = [certificate.der for certificate in certificates]

@@ -4,7 +4,7 @@
 ---
 # For the playbooks compromise and retire_host: the audit's search, with the directories and passphrases of the declared keys.
 # compromise adds the files in which the vault expects a stolen key, and the key files of teams' own plays.
-# retire_host adds those key files with their directories, in __keyops_of_plays.
+# retire_host adds those key files with their directories, and all files in which the vault last saw a key, in __keyops_of_plays.
 - name: Search the host
   keyops.lifecycle.private_key_info:
     keys: "{{ __keyops_keys | keyops.lifecycle.key_options('private_key_info') }}"

@@ -137,6 +137,7 @@ def test_compromise_fails_until_the_play_has_replaced_its_key_on_the_token(simul
 
     failed = team.report_theft(key_id)
     assert not failed.succeeded and "site.yml --limit host1" in failed.message
+    assert "Revoked" not in failed.screen
 
     team.run_own_play()
     finished = team.report_theft(key_id)
@@ -166,6 +167,25 @@ def test_revocation_waits_for_the_play_that_has_the_passphrase(simulation):
     finished = team.report_theft(key_id)
     assert finished.succeeded, finished.message
     assert "Revoked" in finished.screen
+
+
+def test_retirement_stops_for_an_encrypted_old_key_that_has_outlived_its_item(simulation):
+    team = Team(simulation, "mail")
+    old_id = team.read_key_id()
+    team.run_own_play(keyops_rotate_key_ids=[old_id])
+    team.world.prove_once()
+    team.item["state"] = "absent"
+    team.run_own_play()
+    old_key = Path(f"{team.item['key']}.{old_id[:16]}")
+    retirement = {**HOST, "keyops_reason": "old", "keyops_audit_paths": [str(team.host.disk / "state")]}
+
+    refused = team.play("retire_host", **retirement)
+    assert not refused.succeeded and f"{old_key}: it cannot be read" in refused.message
+
+    item = {"key": str(old_key), "usage": team.item["usage"], "passphrase": team.item["passphrase"]}
+    retired = team.play("retire_host", **retirement, keyops_keys=[item])
+    assert retired.succeeded, retired.message
+    assert not old_key.exists()
 
 
 def test_the_status_lists_a_ca_while_one_of_its_certificates_is_in_use(simulation):

@@ -15,6 +15,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from ....module_utils._base.locations import spellings
+from ....module_utils._base.locations.location import KeyLocation
 from ..vault.contract import Vault
 from . import location_notes, records, signing_register, slot_notes, standing
 from .entries import key_notes, observed_keys, token_users
@@ -52,6 +53,37 @@ def list_current_keys(vault: Vault, host: str) -> set[str]:
     key_ids.update(on_tokens.current.values(), on_tokens.incoming.values())
     key_ids.update(note.key_id for note in slot_notes.read(vault, [host])[host])
     return key_ids - {""}
+
+
+def find_last_seen_files(vault: Vault, hosts: Collection[str]) -> dict[str, dict[str, set[str]]]:
+    """Return, by host and path, the IDs of the keys that the vault last saw in each file.
+
+    A run that cannot read a file assumes that it has these keys, but only to wait or to stop: never to remove a file,
+    and never to revoke a certificate.
+    """
+    if not hosts:
+        return {}
+    archived = find_archived_keys(vault, hosts)
+    observed = observed_keys.read_all(vault, hosts)
+    journals = token_users.read_journals(vault, hosts)
+    files = {}
+    for host in hosts:
+        seen = observed_keys.list_last_certified(observed[host])
+        seen.update({location: key.seen_key for location, key in observed[host].items() if key.seen_key})
+        # The journal is out of date for a key that has since been archived or certified.
+        uncertified = _group_by_file(journals[host].files.items())
+        files[host] = uncertified | _group_by_file([*archived[host].items(), *seen.items()])
+    return files
+
+
+def _group_by_file(keys: Iterable[tuple[str, str]]) -> dict[str, set[str]]:
+    """Return, by path, the IDs of those keys that are in files. Each is given with its location."""
+    files: dict[str, set[str]] = {}
+    for location, key_id in keys:
+        path = KeyLocation.parse(location_notes.normalize(location)).file
+        if path and key_id:
+            files.setdefault(path, set()).add(key_id)
+    return files
 
 
 def list_certificates(vault: Vault, host: str) -> list[KnownCertificate]:

@@ -4,9 +4,8 @@
 
 """Account for the files in which the vault expects a stolen key, even if they have no item.
 
-Such a file keeps the incident open while it cannot be read. A team's play records its replacements, so its file does
-so for as long as the vault shows a stolen key there. So does its deleted file, if the item has services: they keep the
-key in memory until the play gives them a new one.
+Such a file keeps the incident open while it cannot be read (stolen_copies.py). So does the deleted file of a team's
+play, if the item has services: they keep the key in memory until the play gives them a new one.
 """
 
 from __future__ import annotations
@@ -16,14 +15,13 @@ from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.remedies import Remedy, offer
-from ..._oversight.host_survey.survey import AbsentKey, HostSurvey, UnreadableKey
+from ..._oversight.host_survey.survey import AbsentKey, HostSurvey
 from ..._state.ledger import undeclared_keys
 from ..._state.ledger.key_evidence import Archives, KeyEvidence
 from ..._state.ledger.key_managers import KeyManagers
 from ..._state.ledger.obligations import Kind, Obligation
 from ..._state.vault.contract import Vault
-from .compromise_steps import offer_play
-from .stolen_copies import FleetCopies, HostCopies, list_certificate_files
+from .stolen_copies import FleetCopies, list_certificate_files
 
 
 def find_files(vault: Vault, archives: Archives, key_ids: Set[str], hosts: Collection[str]) -> dict[str, list[str]]:
@@ -75,28 +73,6 @@ def list_near_keys_of_plays(managers: KeyManagers) -> list[dict[str, str]]:
     return items
 
 
-def list_for_plays(
-    evidence: KeyEvidence,
-    files: Mapping[str, Collection[str]],
-    searches: Mapping[str, HostSurvey],
-    fleet: FleetCopies,
-    managers: Mapping[str, KeyManagers],
-    inventory: Sequence[str],
-) -> Iterator[Obligation]:
-    """Yield an obligation for each unreadable file of a team's play in which the vault shows a stolen key."""
-    unreadable: dict[str, list[str]] = {}
-    for host, copies in fleet.items():
-        real_paths = {key.path for key in _list_unreadable_without_item(copies)}
-        for path in list_files_of_plays(managers[host]):
-            if searches[host].real_paths.get(path) in real_paths:
-                unreadable.setdefault(host, []).append(path)
-
-    for host, path in _select_stolen(evidence, files, unreadable):
-        cause = f"{host} had a stolen key in {path}, which only your own play can read and replace"
-        remedy = offer_play(managers[host].find(path), inventory)
-        yield Obligation(Kind.RUN_OWN_PLAY, host, location=path, cause=cause, remedy=remedy)
-
-
 def list_for_services_of_plays(
     evidence: KeyEvidence,
     files: Mapping[str, Collection[str]],
@@ -137,29 +113,13 @@ def _list_deleted_with_services(search: HostSurvey, managers: KeyManagers) -> li
     return deleted
 
 
-def list_unreadable(
-    files: Mapping[str, Collection[str]],
-    searches: Mapping[str, HostSurvey],
-    fleet: FleetCopies,
-    managers: Mapping[str, KeyManagers],
-) -> Iterator[Obligation]:
-    """Yield an obligation for each of these files that has no item, and that its host cannot read."""
+def list_unreadable(fleet: FleetCopies) -> Iterator[Obligation]:
+    """Yield an obligation for each unreadable file without an item in which the vault last saw a stolen key."""
     for host, copies in fleet.items():
         if copies.has_unreadable_lists:  # such a list may have the item, and the host has a step of its own
             continue
-        by_real_path = {searches[host].real_paths.get(path): path for path in files.get(host, ())}
-        for key in _list_unreadable_without_item(copies):
-            path = by_real_path.get(key.path)
-            if path is not None and not managers[host].find(path).is_play:
-                yield Obligation(Kind.DECLARE_KEY_FILE, host, location=path, remedy=_explain_unreadable(host, path))
-
-
-def _list_unreadable_without_item(copies: HostCopies) -> Iterator[UnreadableKey]:
-    """Yield the keys that a host cannot read, except those that have a step of their own."""
-    for key in copies.unchecked:
-        has_own_step = key in copies.unseen_in_use or key in copies.needing_library
-        if isinstance(key, UnreadableKey) and not has_own_step:
-            yield key
+        for path in dict.fromkeys(copies.suspects):
+            yield Obligation(Kind.DECLARE_KEY_FILE, host, location=path, remedy=_explain_unreadable(host, path))
 
 
 def _explain_unreadable(host: str, path: str) -> Remedy:

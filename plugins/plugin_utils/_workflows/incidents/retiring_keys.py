@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ....module_utils._base.algorithms import SIGNING
@@ -125,6 +125,7 @@ def select(
     waived: Collection[str],
     managers: KeyManagers | None = None,
     inventory: Sequence[str] = (),
+    last_seen: Mapping[str, Collection[str]] | None = None,
 ) -> Selection:
     """Sort the locations of a host that is taken out of service.
 
@@ -133,6 +134,8 @@ def select(
         waived: The paths or URIs of the keys that the user allows to be removed even if they are not archived.
         managers: They only tell the form of a file, or stop the retirement. A key that is removed because of them must
             be one of ``host_key_ids``.
+        last_seen: By path, the keys that the vault last saw in the host's files. They only stop the retirement, if
+            an unreadable file would be removed with such a key.
     """
     managers = managers or KeyManagers(found.name)
     declared_keys: list[ObservedKey] = [key for key in found.keys if key.is_named]
@@ -161,10 +164,12 @@ def select(
             if _has_name_of_key_in_use(location):
                 selection.obstacles.append(_explain_interrupted_switch(origin.path))
         elif isinstance(location, UnreadableKey):
-            if _find_origin(location, declared_keys, host_key_ids) is None:
-                selection.staying.append(location.path)
-            else:
+            assumed_ids = (last_seen or {}).get(_find_declared_path(location.path, found), ())
+            candidates = [location, *(replace(location, key_id=key_id) for key_id in assumed_ids)]
+            if any(_find_origin(key, declared_keys, host_key_ids) for key in candidates):
                 selection.obstacles.append(_explain_unreadable(location))
+            else:
+                selection.staying.append(location.path)
         elif isinstance(location, AbsentKey):
             continue  # if it is archived, it must still be recoverable: see list_unrecoverable
         elif location.extent is Extent.HOST or location.extent is Extent.BEYOND_LIMIT:
@@ -291,7 +296,7 @@ def _explain_unreadable(key: UnreadableKey) -> NotArchivedRefused:
 
 
 def _explain_missing_passphrase(path: str) -> NotArchivedRefused:
-    remedy = "Give its passphrase in keyops_keys; or " + _offer_moving(path)
+    remedy = "Give its passphrase in keyops_keys, in an item with this path if it has none; or " + _offer_moving(path)
     return NotArchivedRefused(f"{path}: it cannot be read", remedy)
 
 

@@ -2,11 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a compromise does with each state of a location."""
+"""What a compromise does with each state of a location.
+
+An unreadable file counts as having the key that the vault last saw there, where that adds caution: the incident stays
+open, and the key's revocation waits if an item uses the file. No file is removed or cleared on that evidence.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence, Set
 from dataclasses import dataclass, field, fields, replace
 
 from ....module_utils._base.locations import spellings
@@ -43,6 +47,8 @@ class HostCopies:
             because the vault does not know every location of a signing key.
         needing_library: The keys that the host's library is too old for, or refuses in FIPS mode.
         unchecked: Everything that may hold a stolen key, including the last two. The report lists it.
+        suspects: The unreadable files without an item in which the vault last saw a stolen key.
+        assumed_in_use: The IDs of the stolen keys that the vault last saw in use where this run could not read them.
     """
 
     in_use: list[IdentifiedKey] = field(default_factory=list)
@@ -54,6 +60,8 @@ class HostCopies:
     unseen_in_use: list[UnreadableKey | NotSearched] = field(default_factory=list)
     needing_library: list[UnreadableKey] = field(default_factory=list)
     unchecked: list[UnreadableKey | NotSearched] = field(default_factory=list)
+    suspects: list[str] = field(default_factory=list)
+    assumed_in_use: set[str] = field(default_factory=set)
 
     def may_have_copy_at(self, path: str) -> bool:
         """Return whether the host could not identify, or could not look for, a key at this location."""
@@ -68,8 +76,17 @@ class HostCopies:
 FleetCopies = Mapping[str, HostCopies]
 
 
-def find(found: HostSurvey, key_ids: Collection[str], managers: KeyManagers | None = None) -> HostCopies:
-    """Sort a host's locations by what the theft of these keys requires."""
+def find(
+    found: HostSurvey,
+    key_ids: Collection[str],
+    managers: KeyManagers | None = None,
+    last_seen: Mapping[str, Set[str]] | None = None,
+) -> HostCopies:
+    """Sort a host's locations by what the theft of these keys requires.
+
+    Args:
+        last_seen: By path, the keys that the vault last saw in the host's files.
+    """
     copies = HostCopies(has_reached_limit=found.has_reached_limit, has_unreadable_lists=bool(found.unreadable_lists))
     described_paths = {real: path for path, real in found.real_paths.items()}
     for location in found.locations:
@@ -80,15 +97,9 @@ def find(found: HostSurvey, key_ids: Collection[str], managers: KeyManagers | No
         elif isinstance(location, UnreadableKey):
             path = described_paths.get(location.path, location.path)
             manager = managers.find(path) if managers else Manager(found.name)
-            key_id = _find_certified_id(location, path, manager, found)
-            if key_id and key_id in key_ids:
-                _add_key(copies, _identify(location, key_id), path, manager)
-                continue
-            copies.unchecked.append(location)
-            if location.needs_library:
-                copies.needing_library.append(location)
-            elif location.is_named:
-                copies.unseen_in_use.append(location)
+            assumed = {*(last_seen or {}).get(path, ()), _find_certified_id(location, path, manager, found)}
+            stolen = sorted(key_id for key_id in assumed if key_id and key_id in key_ids)
+            _add_unreadable(copies, location, path, manager, stolen)
         elif isinstance(location, AbsentKey):
             continue  # if the vault shows that the host had a stolen key, its services are still checked
         elif location.extent is Extent.HOST or location.extent is Extent.BEYOND_LIMIT:
@@ -130,6 +141,25 @@ def _find_certified_id(key: UnreadableKey, path: str, manager: Manager, found: H
     return None
 
 
+def _add_unreadable(copies: HostCopies, key: UnreadableKey, path: str, manager: Manager, stolen: Sequence[str]) -> None:
+    """Add an unreadable key to its lists. ``stolen`` has the IDs of the stolen keys that it is assumed to be."""
+    description = manager.description
+    is_of_play = not key.is_named and manager.is_play and description is not None and not description.pattern
+    if stolen and is_of_play and key.part in (None, 1):
+        _add_key(copies, _identify(key, stolen[0]), path, manager)  # that play reads the key before it acts
+        return
+
+    copies.unchecked.append(key)
+    if key.is_named and not key.is_match:
+        copies.assumed_in_use.update(stolen)
+    if key.needs_library:
+        copies.needing_library.append(key)
+    elif key.is_named:
+        copies.unseen_in_use.append(key)
+    elif stolen and not manager.is_play:
+        copies.suspects.append(path)
+
+
 def _identify(key: UnreadableKey, key_id: str) -> IdentifiedKey:
     members = {member.name: getattr(key, member.name) for member in fields(ObservedKey)}
     return replace(IdentifiedKey(**members), key_id=key_id)
@@ -149,6 +179,16 @@ def _add_key(copies: HostCopies, key: IdentifiedKey, path: str, manager: Manager
         if is_first or key.container == AGE:
             copies.plays[key.location] = manager
     (copies.in_use if is_in_use else copies.others).append(key)
+
+
+def collect_used_ids(fleet: FleetCopies, presumes_rotation: bool = False) -> set[str]:
+    """Return the IDs of the stolen keys whose revocation must wait for their replacement.
+
+    Args:
+        presumes_rotation: The keys that the run itself could replace count as replaced.
+    """
+    in_use = list_in_use_by_plays(fleet) if presumes_rotation else list_in_use(fleet)
+    return {key.key_id for key in in_use}.union(*(copies.assumed_in_use for copies in fleet.values()))
 
 
 def list_in_use_by_plays(fleet: FleetCopies) -> list[IdentifiedKey]:

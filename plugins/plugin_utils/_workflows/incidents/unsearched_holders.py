@@ -105,6 +105,12 @@ def list_on_tokens(
     return obligations
 
 
+def is_used_by_play(obligation: Obligation) -> bool:
+    """Return whether a result of ``list_on_tokens`` is about a key in use, which only a team's play can replace."""
+    is_old_key = KeyLocation.parse(obligation.location).is_predecessor(obligation.key_id)
+    return obligation.kind is Kind.RUN_OWN_PLAY and not is_old_key
+
+
 def _choose_token_step(
     managers: KeyManagers, key_id: str, location: str, inventory: Sequence[str]
 ) -> tuple[Kind, Remedy]:

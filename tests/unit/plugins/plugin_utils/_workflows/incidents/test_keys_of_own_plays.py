@@ -13,10 +13,14 @@ from plays import host_side
 from rotation.removal_site import Site
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import NotArchivedRefused
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import item_descriptions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import (
+    item_descriptions,
+    observed_keys,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries.item_descriptions import (
     Description,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries.observed_keys import ObservedKey
 
 
 @pytest.fixture(name="site")
@@ -93,19 +97,45 @@ def test_an_absent_item_releases_a_deleted_stolen_key_that_its_play_has_dropped(
     assert "run_play" not in list_actions(report(site, key_id))
 
 
-@pytest.mark.parametrize("is_certificate_of_stolen_key", [True, False])
-def test_a_certificate_identifies_an_encrypted_key_as_stolen_but_never_clears_it(site, is_certificate_of_stolen_key):
+def encrypt(key: Path) -> None:
+    key.write_bytes(host_side.openssl("pkey", "-in", key, "-aes256", "-passout", "pass:a test's passphrase"))
+
+
+def record_sighting(site: Site, key: Path, key_id: str) -> None:
+    """Have the vault show that a run last saw this key in a file."""
+    with site.open_vault() as vault:
+        observed_keys.update(vault, "mail1", lambda keys: keys.update({str(key): ObservedKey(certified_key=key_id)}))
+
+
+@pytest.mark.parametrize(("is_certified", "was_seen"), [(True, False), (False, True), (False, False)])
+def test_the_vault_or_a_certificate_identifies_an_encrypted_key_as_stolen_but_never_clears_it(
+    site, is_certified, was_seen
+):
     key, key_id = add_certified_key(site)
     certificate = site.key_dir / "app.pem"
-    if not is_certificate_of_stolen_key:
+    if not is_certified:
         site.certify(str(site.ca.key), certificate)
     certificate.write_text(certificate.read_text() + Path(site.ca.certificate).read_text())
-    key.write_bytes(host_side.openssl("pkey", "-in", key, "-aes256", "-passout", "pass:a test's passphrase"))
+    encrypt(key)
     describe(site, key, is_encrypted=True, files={"certificate": str(certificate)})
+    record_sighting(site, key, key_id if was_seen else "0" * 64)
 
     result = report(site, key_id)
-    assert (result["to_revoke"] == []) == is_certificate_of_stolen_key
-    assert ("Not checked:" in result["lines"]) != is_certificate_of_stolen_key
+    assert (result["to_revoke"] == []) == (is_certified or was_seen)
+    assert ("Not checked:" in result["lines"]) != (is_certified or was_seen)
+
+
+@pytest.mark.parametrize("has_item", [True, False])
+def test_an_unreadable_file_keeps_the_incident_open_and_delays_the_revocation_only_if_it_is_in_use(site, has_item):
+    key, key_id = add_certified_key(site)
+    encrypt(key)
+    record_sighting(site, key, key_id)
+    if not has_item:
+        site.keys.clear()
+
+    result = report(site, key_id)
+    assert (result["to_revoke"] == []) == has_item
+    assert any("cannot read" in step and str(key) in step for step in result["left"])
 
 
 def test_revocation_does_not_wait_for_a_key_whose_item_was_deleted(site):
