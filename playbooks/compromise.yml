@@ -7,6 +7,7 @@
 # Or name keyops_compromised_keys (key IDs) or keyops_compromised_host. A ban is permanent: run it with --check first.
 # Also: keyops_rebuilt, keyops_spared_keys, keyops_revoke_first, keyops_revoked_by_hand, keyops_compromise_report, keyops_officer_vault, keyops_hosts.
 # When a person leaves, name keyops_departed_owner instead; keyops_returned reverses that (docs/reference/people.md).
+# To revoke the certificates of a removed key or a dropped name without a ban, name keyops_unused_certificates, as apply prints it.
 - name: Require localhost within the limit, and a host to search
   ansible.builtin.import_playbook: imports/check_hosts.yml
   vars:
@@ -30,6 +31,7 @@
           - keyops_reason is defined
           - keyops_compromised_keys | default('') != '' or keyops_compromised_certificate | default('') != ''
             or keyops_compromised_host | default('') != '' or keyops_departed_owner | default('') != ''
+            or keyops_unused_certificates | default('') != ''
         fail_msg: >-
           Set keyops_reason, and name what is compromised. For one key, such as a TLS key, set keyops_compromised_certificate to a copy of its
           certificate on the controller. Or set keyops_compromised_keys to full key IDs, which are in the audit's audit.json;
@@ -101,7 +103,8 @@
   gather_facts: false
   vars_files: [vars/samples.yml, vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
   vars: &report
-    __keyops_name: "compromise-{{ ([keyops_reason, keyops_departed_owner | default(__keyops_compromise.key_ids, true)] | to_json | hash('sha256'))[:8] }}.txt"
+    __keyops_name: "compromise-{{ ([keyops_reason, __keyops_subject] | to_json | hash('sha256'))[:8] }}.txt"
+    __keyops_subject: "{{ keyops_departed_owner | default('') or keyops_unused_certificates | default('') or __keyops_compromise.key_ids }}"
     __keyops_report: "{{ keyops_compromise_report | default(__keyops_name) | keyops.lifecycle.controller_path }}"
   tasks:
     - name: List the certificates to revoke

@@ -10,6 +10,11 @@ breaking_changes:
   - >-
     retire_host - it stops for an unreadable file in which the vault last saw one of the host's keys, such as an encrypted old key of your own play, instead of
     passing with that key left on the host. Give the file an item with its passphrase, or move it off the host.
+minor_changes:
+  - >-
+    apply - after ``state: absent``, or a new certificate that lacks a name, the run prints a command that revokes the certificates which stay valid. That is
+    ``compromise`` with the new variable ``keyops_unused_certificates``, which bans nothing. The advice ``unused-certificates-valid`` replaces
+    ``successor-lacks-names`` and ``successor-names-not-compared``.
 bugfixes:
   - >-
     recover, key_recovery - a key in PKCS#1 or SEC1 returns in that form also in PEM, and a converted file returns in its new form. The next run of ``apply``

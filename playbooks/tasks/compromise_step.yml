@@ -17,6 +17,7 @@
     rebuilt: "{{ keyops_rebuilt | default(omit, true) }}"
     departed_owner: "{{ keyops_departed_owner | default(omit, true) }}"
     returned: "{{ keyops_returned | default(omit, true) }}"
+    unused_certificates: "{{ keyops_unused_certificates | default(omit, true) }}"
     spared: "{{ keyops_spared_keys | default(omit) }}"
     revoke_first: "{{ keyops_revoke_first | default(omit, true) }}"
     fleet: "{{ query('ansible.builtin.inventory_hostnames', keyops_hosts | default('all:!localhost')) }}"

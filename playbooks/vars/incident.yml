@@ -3,9 +3,10 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # Listing records, the signing register and recovery requests requires the duty migrator on a vault server.
-# A departure is routine, so it needs only the archiver's login.
+# A departure and the revocation of unused certificates are routine, so they need only the archiver's login.
 __keyops_officer_vault: >-
-  {{ lookup('keyops.lifecycle.vault', 'archiver', hosts=__keyops_samples.vault) if keyops_departed_owner | default('') != ''
+  {{ lookup('keyops.lifecycle.vault', 'archiver', hosts=__keyops_samples.vault)
+       if keyops_departed_owner | default('') != '' or keyops_unused_certificates | default('') != ''
      else keyops_officer_vault if keyops_officer_vault is defined and (keyops_vault_of is not defined or inventory_hostname != 'localhost')
      else lookup('keyops.lifecycle.vault', 'migrator', hosts=__keyops_samples.vault) }}
 # Only the issuers are flattened: on the keys, that filter would evaluate every option, and fail for a passphrase that this operator lacks.

@@ -15,7 +15,8 @@ description:
   - A banned key is never provisioned, certified, adopted or delivered again. An archived one stays recoverable. A ban
     cannot be undone.
   - The playbook C(compromise) calls this module, replaces the keys, and revokes their certificates.
-  - A vault server requires the duty C(migrator); for O(departed_owner), C(archiver) suffices.
+  - A vault server requires the duty C(migrator); for O(departed_owner) and O(unused_certificates), C(archiver)
+    suffices.
 options:
   key_ids:
     description: IDs of the compromised keys. An ID that is found neither in the vault nor by a search is not banned.
@@ -48,6 +49,14 @@ options:
     type: bool
     default: false
     version_added: 1.1.0
+  unused_certificates:
+    description:
+      - The SHA-256 fingerprints of certificates that no host uses any longer, instead of stolen keys.
+      - They are returned for revocation, and no key is banned. The task fails if one of them may be in use.
+    type: list
+    elements: str
+    default: []
+    version_added: 3.0.0
   spared:
     description: Keys that O(host) claimed to have but did not. Every claimed key must be listed here or in O(key_ids).
     type: list
@@ -210,6 +219,7 @@ ARGUMENT_SPEC = {
     "rebuilt": {"type": "bool", "default": False},
     "departed_owner": {"type": "str"},
     "returned": {"type": "bool", "default": False},
+    "unused_certificates": {"type": "list", "elements": "str", "default": []},
     "spared": {"type": "list", "elements": "str", "default": []},
     "fleet": {"type": "list", "elements": "str", "default": []},
     "found": {"type": "dict"},

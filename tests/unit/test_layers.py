@@ -403,6 +403,7 @@ PLAIN_READS = {
     "engine_mounts.read": {"_certificates"},
     "entry_issuers.read": {"status"},
     "file_form_notes.read": {"_tasks"},
+    "observed_keys.collect_changes": {"_tasks"},
     "fresh_successors.find": {"rotation"},
     "group_notes.read": {"membership"},
     "handover_notes.read": {"membership"},

@@ -34,6 +34,7 @@ class Options(IncidentOptions, _InternalOptions):
     rebuilt: bool
     departed_owner: str | None
     returned: bool
+    unused_certificates: list[str]
     spared: list[str]
     fleet: list[str]
     #: By host, the result of private_key_info, not yet validated.

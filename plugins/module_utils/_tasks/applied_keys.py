@@ -273,7 +273,6 @@ def _install_supplied(task: HostTask[Any]) -> FlowResult[None, WriteRow]:
     (item,) = task.params["keys"]
     request = task.read_relay(protocol.INSTALL_SUPPLIED)
     supplied = rotation_certificates.read_supplied(item, request["key_id"], request["digest"])
-    rotation_certificates.report_dropped_names(item)
     state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     row = key_certificate.install(item, supplied.text, request["now"], state_dir)
     return FlowResult(not row["error"], [row])

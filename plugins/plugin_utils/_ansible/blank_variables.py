@@ -24,7 +24,7 @@ _MAY_BE_BLANK = """
     people_lost_device people_new_device people_passwords_to people_resend policy proof_sample rebuilt receipts
     recover_into recover_keys report_metrics_file report_title request_all request_destination request_email
     returned revoke_first revoke_removed renew_before revoked_by_hand rotate_before state_dir status_file unfreeze
-    vault_copy wheels write_off
+    unused_certificates vault_copy wheels write_off
 """
 
 

@@ -50,7 +50,7 @@ from .._ansible.host_reply import HostFailed, KeysFailed
 from .._ansible.item_origins import Origin
 from .._ansible.managed_host import ManagedHost, Placement
 from .._ansible.outcomes import Outcome
-from .._certificates import absent_cas, due_dates
+from .._certificates import absent_cas, due_dates, unused_certificates
 from .._custody.archive import lost_keys
 from .._custody.disks import declared_disks, undeclared_disks
 from .._custody.disks.disk_plans import Rotation
@@ -106,7 +106,7 @@ from .._lifecycle.rotation.rotation_peers import Peers
 from .._lifecycle.rotation.rotation_progress import Progress
 from .._lifecycle.rotation.rotation_state import RotationState
 from .._state.ledger import location_notes, slot_notes, standing
-from .._state.ledger.entries import owner_notes, token_users
+from .._state.ledger.entries import observed_keys, owner_notes, token_users
 from .._state.vault.contract import Vault
 from . import key_rotation_info
 
@@ -141,9 +141,29 @@ def run(task: _Task, play: Play | None = None) -> TaskResult:
     """
     play = play or Play()
     declared = declarations.read(task.params["keys"]) if play.declared is None else play.declared
-    if task.params["certify"]:
-        return _install(task, declared)
+    with observed_keys.collect_changes() as changes:
+        try:
+            return _install(task, declared) if task.params["certify"] else _apply(task, play, declared)
+        finally:  # another key's failure must not hide the advice, which no later run repeats
+            _report_unused_certificates(task, declared, changes)
 
+
+def _report_unused_certificates(
+    task: _Task, declared: Sequence[Declaration], changes: Sequence[observed_keys.CertificateChange]
+) -> None:
+    """Advise revoking the certificates for names that this task's changes have given up."""
+    if task.vault is None or not changes:
+        return
+    items = [item for item in declared if item.has_key]
+    issuers = {item.key: item.choose_issuer(task.params["issuer"]) for item in items}
+    issuers.update({item["key"]: item.get("issuer") for item in task.params["certify"]})
+    absent = {item.key for item in items if item.is_absent}
+    context = unused_certificates.Context(task.vault, task.host, task.inventory, task.playbook_dir, issuers, absent)
+    unused_certificates.report(context, changes)
+
+
+def _apply(task: _Task, play: Play, declared: Sequence[Declaration]) -> TaskResult:
+    """Observe and plan the keys, and take their steps."""
     state = _start(task, play, declared)
     offline = _list_offline_cas(task, state)
     _attempt(state, lambda: _record_unmanaged(state))

@@ -12,7 +12,8 @@
 4. Revocations are recorded, and the report is written from the open obligations (_state/ledger/obligations.py).
 5. Once the members have been given the new CRLs, the report is written again with each ``crl_file`` that lacks them.
 
-With ``departed_owner``, _workflows/incidents/departure.py takes the place of steps 1 to 3.
+With ``departed_owner``, _workflows/incidents/departure.py takes the place of steps 1 to 3. With
+``unused_certificates``, unused_revocation.py does.
 
 The vault has all the state, so every call can be repeated. In check mode, new objects go to a copy in memory.
 The calls of one playbook share an index of the history, so that they read it once.
@@ -23,6 +24,7 @@ from __future__ import annotations
 import os
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
+from itertools import chain
 from typing import cast
 
 from ...module_utils._base import messages, remedies
@@ -85,6 +87,7 @@ from .._workflows.incidents import (
     stolen_copies,
     stolen_disk_keys,
     unsearched_holders,
+    unused_revocation,
 )
 from .._workflows.incidents.departure import Departure, resolve_owner
 from .._workflows.incidents.stale_crl_files import Members
@@ -113,7 +116,9 @@ def run(
         task = replace(task, vault=PredictedVault.of(task.vault))
     if params["departed_owner"]:
         return _run_departure(task, params["departed_owner"], owned, of_other_vaults, members)
-    task.vault.require_every_read()  # only a departure runs as the archiver
+    if params["unused_certificates"]:
+        return _run_unused(task, members)
+    task.vault.require_every_read()  # only the two cases above run as the archiver
     build_roster(params["recovery_groups"])  # refuses invalid groups before anything changes
 
     step = params.get("_playbook_step")
@@ -150,17 +155,16 @@ def _run_theft(task: ControllerTask[protocol.Options], history: HistoryIndex, me
     managers = key_managers.read_plays(task.vault, fleet, task.list_key_locations)
     copies = _find_copies(task, searches, key_ids, managers)
     _excuse_offline_cas(task, history, key_ids | unknown, copies)
-    certificates = list(given_certificates)
-    for search in searches.values():
-        certificates += host_keys.list_certificates(search, key_ids)
-    key_notes.add_certificates(task.vault, certificates)  # 3
+    found_certificates = chain.from_iterable(
+        host_keys.list_certificates(search, key_ids) for search in searches.values()
+    )
+    key_notes.add_certificates(task.vault, [*given_certificates, *found_certificates])  # 3
 
     survey = _survey_stolen_keys(task, history, key_ids)
     undecided = _list_undecided_keys(task, history, key_ids)
     evidence = KeyEvidence(task.vault, key_ids, survey.archives)
     on_tokens = unsearched_holders.list_on_tokens(evidence, searches, managers, task.inventory)
-    for step in filter(unsearched_holders.is_used_by_play, on_tokens):
-        copies[step.host].assumed_in_use.add(step.key_id)
+    unsearched_holders.assume_in_use(on_tokens, copies)
     revoked = _record_revocations(task, history, survey, key_ids, copies)  # 4
     files = recorded_copies.find_files(task.vault, survey.archives, key_ids, fleet)
     old_hsm_keys = _find_old_hsm_keys(task, searches, undecided)
@@ -356,7 +360,7 @@ def _run_departure(
     of_other_vaults: Sequence[OwnedItem],
     members: Members,
 ) -> TaskResult:
-    """Record that an owner has left or returned. The result names no key and no host, so none is searched."""
+    """Record that an owner has left or returned."""
     resolved = resolve_owner(task.vault, owner, owned, task.hosts)
     name = owner_spellings.normalize(resolved.name)
     given = owner_spellings.normalize(owner)
@@ -384,8 +388,34 @@ def _run_departure(
         advice.append(
             f"Some hosts use another vault. If that has keys of this person, repeat the command with {option}"
         )
+    lines = _finish_report(task, outcome.sections, still_open, advice)
+    return _build_result_without_theft(task, outcome.changed, outcome.revoked, still_open, crl_files, lines)
+
+
+def _run_unused(task: ControllerTask[protocol.Options], members: Members) -> TaskResult:
+    """Return the unused certificates to revoke, and record their revocations."""
+    params = task.params
+    revoked = unused_revocation.record(task.vault, task.log, params["unused_certificates"], params, task.check_mode)
+    crl_files = _find_crl_files(task, revoked, members)
+    still_open = revoked.list_obligations(Kind.REVOKE_RETIRED_KEY)
+    still_open += lost_records.list_obligations()
+    still_open += _list_for_crl_files(task, crl_files, members)
+    advice = stale_crl_files.list_advice(crl_files, members)
+    lines = _finish_report(task, [*revoked.list_sections(task.check_mode)], still_open, advice)
+    return _build_result_without_theft(task, bool(revoked.newly_revoked), revoked, still_open, crl_files, lines)
+
+
+def _build_result_without_theft(
+    task: ControllerTask[protocol.Options],
+    changed: bool,
+    revoked: revocations.RevocationStatus,
+    still_open: Sequence[Obligation],
+    crl_files: Sequence[member_crls.CrlFile],
+    lines: list[str],
+) -> TaskResult:
+    """Return a result that names no key and no host, so that the playbook searches and replaces nothing."""
     return {
-        "changed": outcome.changed,
+        "changed": changed,
         "key_ids": [],
         "recoverable": [],
         "fleet": [],
@@ -393,12 +423,12 @@ def _run_departure(
         "devices": {},
         "volumes": {},
         "_files": {},
-        "to_revoke": outcome.revoked.to_revoke,
-        "to_confirm": outcome.revoked.to_confirm,
+        "to_revoke": revoked.to_revoke,
+        "to_confirm": revoked.to_confirm,
         "revocation_reason": "cessationOfOperation",
-        "_just_revoked": sorted(outcome.revoked.newly_revoked),
+        "_just_revoked": sorted(revoked.newly_revoked),
         **_report_obligations(task, still_open, crl_files),
-        "lines": _finish_report(task, outcome.sections, still_open, advice),
+        "lines": lines,
     }
 
 
@@ -471,8 +501,12 @@ def _check_options(params: protocol.Options) -> None:
     """Raise an error if the options name nothing as compromised, or the reason or the report's path is invalid."""
     check_reason(params["reason"])
     is_theft = bool(params["key_ids"] or params["certificate"] or params["host"])
-    if not (is_theft or params["departed_owner"]):
-        raise OptionError("specify what is compromised: key_ids, certificate or host; or else departed_owner")
+    if not (is_theft or params["departed_owner"] or params["unused_certificates"]):
+        raise OptionError(
+            "specify what is compromised: key_ids, certificate or host; or else departed_owner or unused_certificates"
+        )
+    if params["unused_certificates"] and (is_theft or params["departed_owner"]):
+        raise OptionError("unused_certificates: it excludes key_ids, certificate, host and departed_owner")
     if is_theft and params["departed_owner"]:
         raise OptionError("departed_owner: it excludes key_ids, certificate and host; report a theft in another run")
     if params["returned"] and not params["departed_owner"]:

@@ -20,7 +20,7 @@ NOT_SET = """
     known_lost_heads people_add_device people_confirm people_page_text people_profile people_departures people_dir
     people_domains people_lost_device people_new_device people_passwords_to people_resend proof_sample rebuilt
     recover_into recover_keys request_destination renew_before returned revoke_first revoke_removed revoked_by_hand
-    rotate_before vault_copy wheels write_off
+    rotate_before unused_certificates vault_copy wheels write_off
 """
 #: A blank is a valid value.
 ACCEPTED = """

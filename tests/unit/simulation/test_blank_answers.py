@@ -18,7 +18,7 @@ OPTIONAL = {
     "agents": "unfreeze write_off deposits letters_dir known_lost_heads",
     "check_vault": "duty",
     "compromise": "compromised_keys compromised_certificate departed_owner rebuilt returned revoke_first "
-    "revoked_by_hand",
+    "revoked_by_hand unused_certificates",
 }
 #: These playbooks end by asking for the next step.
 LAST_STEPS = {"agents": "Waiting for anna", "compromise": "Rebuild host1 and run this again"}

@@ -71,11 +71,11 @@ def test_the_requests_for_one_host_are_limited(fleet, rotations):
     assert count(fleet, "provision") <= 107
     assert count(fleet, "provision") <= 41
     assert count(fleet, "archive") <= 21
-    assert count_rotation(fleet) <= 220
+    assert count_rotation(fleet) <= 222
 
     # Up to seven location notes follow a summary, and the end of a journal takes a binary search.
     # Every 32 events, one worker also verifies the heads that the controller is about to forget.
     for _rotation in range(1, rotations):
-        assert count_rotation(fleet) <= 263
+        assert count_rotation(fleet) <= 265
     assert count(fleet, "rotate") <= 41 + rotations  # each old key may have been banned
     assert count(fleet, "provision") <= 50 + PER_PREDECESSOR * rotations

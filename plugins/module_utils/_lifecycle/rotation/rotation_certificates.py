@@ -14,16 +14,14 @@ import re
 from collections.abc import Iterable
 from typing import cast
 
-from ..._base import messages
 from ..._base.errors import FileError, FormatError
-from ..._base.formats import canonical, times, x509_loading
+from ..._base.formats import canonical, times
 from ..._base.fs import safe_files
 from ..._base.locations.location import build_successor_name
-from ..._base.messages import Message
 from ..._base.remedies import offer
 from ..._pki.ca import ca_replies
 from ..._pki.discovery import describe
-from ..._pki.keys import certificate_parts, pem
+from ..._pki.keys import pem
 from ..._pki.usage.key_evidence import CertificateFacts
 from ..._protocol.key_rotation import CertificateVerdict, CurrentCertificate, KeyItem, NextCertificate
 from ..certification import (
@@ -37,7 +35,6 @@ from ..certification.certificate_files import CertificateFile
 from ..key_access import key_bundles
 from . import key_reuse, rotation_files, switch_files
 
-_SUBJECT_ALT_NAME = "2.5.29.17"
 #: The wait before the next order grows no further.
 _MAX_COUNTED_ORDERS = 3
 #: A PEM block that TLS libraries load: no indentation, no byte order mark, lines of ordinary length.
@@ -163,8 +160,6 @@ def convert_successor(item: KeyItem, key_id: str) -> None:
     if content != chain.file.content or os.path.islink(path):
         protection = safe_files.choose_replacement_protection(chain.file, None, None, None)
         safe_files.replace(safe_files.NewFile(path, content, **protection))
-
-    report_dropped_names(item)
 
 
 def _build_pem(chain: CertificateFile, kept_ders: list[bytes]) -> bytes:
@@ -352,43 +347,6 @@ def _read_current(item: KeyItem) -> CertificateFile | None:
     if not item["certificate"]:
         return None
     return certificate_files.read(item["certificate"], item["passphrase"])
-
-
-def report_dropped_names(item: KeyItem) -> None:
-    """Warn if the successor key's certificate lacks a subject alternative name of the current one."""
-    old = _read_current(item)
-    if old is None:
-        return
-    new = certificate_files.read(get_successor_path(item))
-    if new is None or not old.certificates or not new.certificates:
-        return
-    if _read_encoded_names(old.certificates[0]) == _read_encoded_names(new.certificates[0]):
-        return
-
-    # Not at the top: most certificates keep their names.
-    from ..._pki.usage.csr_profiles import list_alt_names
-
-    try:
-        with x509_loading.translate_errors():
-            old_names = set(list_alt_names(x509_loading.load_certificate(old.certificates[0].der)))
-            new_names = set(list_alt_names(x509_loading.load_certificate(new.certificates[0].der)))
-    except FormatError:
-        cause = f"{item['certificate']}: its names cannot be compared with those of its successor"
-        messages.report(Message("successor-names-not-compared", cause, place=item["key"]))
-        return
-
-    new_hosts = {name.lower() for name in new_names if name.startswith("DNS:")}
-    lacking = [name for name in old_names - new_names if name.lower() not in new_hosts]
-    dropped = describe.escape_for_display(", ".join(sorted(lacking)))
-    if dropped:
-        cause = f"{item['certificate']}: the new certificate lacks {dropped}, which the old one had"
-        messages.report(Message("successor-lacks-names", cause, place=item["key"]))
-
-
-def _read_encoded_names(certificate: CertificateFacts) -> bytes | None:
-    """Return the DER of a certificate's subject alternative names, or None if it has none."""
-    extensions = certificate_parts.read(certificate.der, tolerant=True).extensions or {}
-    return extensions.get(_SUBJECT_ALT_NAME)
 
 
 def _has_challenge_password(path: str) -> bool:

@@ -23,6 +23,7 @@ from ....module_utils._protocol.common import ArgumentSpec, TaskResult
 from ....module_utils._protocol.issuer_types import AcmeSettings, IssuedRow
 from ....module_utils._protocol.key_certificate import PUBLISH, WITHDRAW, ChallengeRequest
 from ..._ansible.host_reply import HostFailed
+from ..._state.vault.contract import Vault
 from .. import issuer_settings, task_files
 from . import issuer_keys
 from .issuer import CheckContext, Issuer, IssuerContext, SubjectKey
@@ -89,6 +90,9 @@ class AcmeIssuer(Issuer):
         finally:
             if challenges:
                 _withdraw_challenges(relay, context)
+
+    def may_revoke(self, certificate: bytes, playbook_dir: str, vault: Vault) -> bool:
+        return True  # only the server knows its certificates
 
     def revoke(self, certificates: Sequence[str], reason: str, context: IssuerContext) -> TaskResult:
         from ..acme import acme_revoking

@@ -33,6 +33,8 @@ from ....module_utils._protocol.acme_order import OrderItem
 from ....module_utils._protocol.common import ArgumentSpec, TaskResult
 from ....module_utils._protocol.revoked_certificates import CaDates
 from ..._ansible import named_hosts
+from ..._state.ledger import known_cas
+from ..._state.ledger.certificate_chains import Leaf
 from ..._state.vault.contract import Vault
 from .. import absent_cas, ca_lineages, issuer_settings, new_ca_keys, present_cas, reported_chains
 from ..present_cas import PresentCa
@@ -142,6 +144,13 @@ class AuthorityIssuer(Issuer):
             revocation_notes.record_reply(context.vault, dict(outcome.extra), context.check_mode)
             return {"results": outcome.results}
         return {**outcome, "msg": f"{issuer_settings.describe_ca(params)} cannot sign: {outcome['msg']}"}
+
+    def may_revoke(self, certificate: bytes, playbook_dir: str, vault: Vault) -> bool:
+        ca_id = Leaf(certificate).ca_id
+        if known_cas.is_own(vault, ca_id):  # this includes the CA's former keys
+            return True
+        present = self.find_present_ca(playbook_dir, vault)
+        return present is not None and present.ca_id == ca_id
 
     def revoke(self, certificates: Sequence[str], reason: str, context: IssuerContext) -> TaskResult:
         """Revoke, and sign a new CRL. The settings that concern only new certificates need not be valid."""

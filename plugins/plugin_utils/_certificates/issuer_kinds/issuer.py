@@ -244,6 +244,10 @@ class Issuer(ABC):
         """Return whether it issues only through errands (_roles/routines/certification.py), and not by ``issue``."""
         return False
 
+    def may_revoke(self, certificate: bytes, playbook_dir: str, vault: Vault) -> bool:
+        """Return whether ``revoke`` is expected to succeed for a DER certificate, without asking the CA."""
+        return False
+
     def find_revoking_module(self) -> str | None:
         """Return the module that _roles/routines/revoke.py must run instead of ``revoke``, if any."""
         return None

@@ -88,6 +88,9 @@ class PkiIssuer(Issuer):
         with _connect(params["vault"], context.vault) as server:
             return pki_engine.sign(server, params)
 
+    def may_revoke(self, certificate: bytes, playbook_dir: str, vault: Vault) -> bool:
+        return True  # only the server knows its certificates
+
     def revoke(self, certificates: Sequence[str], reason: str, context: IssuerContext) -> TaskResult:
         """Revoke without a reason, which the engine does not record. Only ``vault`` and ``mount`` must be valid."""
         from .. import pki_revocation

@@ -19,6 +19,7 @@ from ....module_utils._protocol.acme_order import OrderItem
 from ....module_utils._protocol.common import ArgumentSpec, TaskResult
 from ..._state.ledger import certificate_standing
 from ..._state.ledger.certificate_chains import Leaf
+from ..._state.vault.contract import Vault
 from .. import revocation_outcomes, task_files
 from ..revocation_outcomes import Outcome
 from .issuer import CheckContext, Issuer, IssuerContext, SubjectKey
@@ -87,6 +88,9 @@ class TasksIssuer(Issuer):
 
     def issue(self, orders: Sequence[OrderItem], context: IssuerContext) -> TaskResult:
         raise OptionError("issuer.tasks: only Ansible can run a task file; use the role certify")
+
+    def may_revoke(self, certificate: bytes, playbook_dir: str, vault: Vault) -> bool:
+        return bool(self.revoke_path and self.select_noted([certificate], vault))
 
     def revoke(self, certificates: Sequence[str], reason: str, context: IssuerContext) -> TaskResult:
         """Find the certificates for the user's tasks, which only _roles/routines/revoke.py can run.

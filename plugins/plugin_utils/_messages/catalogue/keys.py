@@ -94,6 +94,13 @@ ENTRIES: tuple[Entry, ...] = (
         "Unless the former key is destroyed, run the printed `compromise` command",
     ),
     Entry(
+        "unused-certificates-valid",
+        Kind.ADVICE,
+        "A key was removed, or its new certificate lacks a name. Nothing suggests a theft, so the former certificates "
+        "are left to expire",
+        "Unless they are in use elsewhere, run the printed command, which revokes them and bans nothing",
+    ),
+    Entry(
         "untrusted-own-root",
         Kind.ADVICE,
         "A member trusts the listed roots, but its own certificate is from another. That is right if its peers have "

@@ -173,16 +173,6 @@ ENTRIES: tuple[Entry, ...] = (
         "Remove it with `private_key` and `state: absent`",
     ),
     Entry(
-        "successor-lacks-names",
-        Kind.ADVICE,
-        "A new certificate lacks names that the old one had, and that its item does not request",
-    ),
-    Entry(
-        "successor-names-not-compared",
-        Kind.ADVICE,
-        "The names of a replaced certificate cannot be parsed, so the run cannot list those that its successor drops",
-    ),
-    Entry(
         "switched-key-lacks-certificate",
         Kind.ADVICE,
         "An interrupted rotation has put a key in use without its certificate. The run obtains another, or fails",

@@ -96,6 +96,12 @@ def list_key_certificates(vault: Vault, host: str, key_id: str) -> list[bytes]:
     return [known.der for known in key_notes.read_certificates(vault, [key_id]) if known.host == host]
 
 
+def read_certificate(vault: Vault, host: str, certificate: observed_keys.Certificate) -> bytes | None:
+    """Return the DER of a certificate that a run has seen on a host, if it is stored."""
+    known = key_notes.read_certificate(vault, certificate.key_id, host, certificate.digest)
+    return known.der if known else None
+
+
 def find_certificates(vault: Vault, hosts: Collection[str]) -> dict[str, list[KnownCertificate]]:
     """Return ``list_certificates`` for each host, from one listing."""
     return key_notes.CertificateIndex(vault).read(hosts) if hosts else {}
@@ -126,6 +132,15 @@ def follow_rotations(vault: Vault, host: str, key_id: str) -> str:
         if rotations:
             key_id = rotations[key_id].successor
     return key_id
+
+
+def list_lineage(vault: Vault, host: str, key_id: str) -> set[str]:
+    """Return the ID of a key, and those of all keys whose rotations on a host lead to it. This lists all rotations."""
+    rotations = key_notes.read_replacements(vault, (), host)
+    lineage = {key_id}
+    while earlier := {rotation.key_id for rotation in rotations if rotation.successor in lineage} - lineage:
+        lineage |= earlier
+    return lineage
 
 
 def find_last_token_keys(

@@ -102,3 +102,8 @@ def drop_banned(vault: Vault | None, copy: CaCopy) -> CaCopy:
         return copy
     banned = standing.find_banned(vault, {crl["key_id"] for crl in copy.former})
     return replace(copy, former=[crl for crl in copy.former if crl["key_id"] not in banned])
+
+
+def is_own(vault: Vault, ca_id: str) -> bool:
+    """Return whether a run has recorded the dates of a CA with this key identifier, as it does for the user's own."""
+    return bool(ca_id and observed_cas.read_all(vault, [ca_id]))

@@ -57,3 +57,8 @@ def list_algorithms(vault: Vault, archives: Archives, key_ids: Collection[str]) 
         public_key = identity.public_key_of_certificate(certificate.der)
         algorithms.add(identity.read_algorithm_name(public_key))
     return algorithms
+
+
+def read_certificates(vault: Vault, digests: Collection[str]) -> list[bytes]:
+    """Return the DER of those certificates with these digests that the vault's notes have."""
+    return key_notes.read_certificates_by_digest(vault, digests)

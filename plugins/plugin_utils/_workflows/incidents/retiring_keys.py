@@ -164,9 +164,7 @@ def select(
             if _has_name_of_key_in_use(location):
                 selection.obstacles.append(_explain_interrupted_switch(origin.path))
         elif isinstance(location, UnreadableKey):
-            assumed_ids = (last_seen or {}).get(_find_declared_path(location.path, found), ())
-            candidates = [location, *(replace(location, key_id=key_id) for key_id in assumed_ids)]
-            if any(_find_origin(key, declared_keys, host_key_ids) for key in candidates):
+            if _may_be_removed(location, found, declared_keys, host_key_ids, last_seen):
                 selection.obstacles.append(_explain_unreadable(location))
             else:
                 selection.staying.append(location.path)
@@ -181,6 +179,19 @@ def select(
         else:
             reject_unknown(location.extent)
     return selection
+
+
+def _may_be_removed(
+    key: UnreadableKey,
+    found: HostSurvey,
+    declared_keys: Sequence[ObservedKey],
+    host_key_ids: Collection[str],
+    last_seen: Mapping[str, Collection[str]] | None,
+) -> bool:
+    """Return whether an unreadable key would be removed for its name, or as a key that the vault last saw there."""
+    assumed_ids = (last_seen or {}).get(_find_declared_path(key.path, found), ())
+    candidates = [key, *(replace(key, key_id=key_id) for key_id in assumed_ids)]
+    return any(_find_origin(candidate, declared_keys, host_key_ids) for candidate in candidates)
 
 
 def _find_declared_path(path: str, found: HostSurvey) -> str:

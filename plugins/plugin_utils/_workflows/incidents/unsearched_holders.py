@@ -22,6 +22,7 @@ from ..._state.ledger.commands import format_option
 from ..._state.ledger.key_evidence import KeyEvidence
 from ..._state.ledger.key_managers import KeyManagers
 from ..._state.ledger.obligations import Kind, Obligation
+from .stolen_copies import FleetCopies
 
 _MAX_NAMED_HOSTS = 10
 
@@ -105,10 +106,11 @@ def list_on_tokens(
     return obligations
 
 
-def is_used_by_play(obligation: Obligation) -> bool:
-    """Return whether a result of ``list_on_tokens`` is about a key in use, which only a team's play can replace."""
-    is_old_key = KeyLocation.parse(obligation.location).is_predecessor(obligation.key_id)
-    return obligation.kind is Kind.RUN_OWN_PLAY and not is_old_key
+def assume_in_use(on_tokens: Sequence[Obligation], fleet: FleetCopies) -> None:
+    """Have the revocation wait for those results of ``list_on_tokens`` that a team's play must replace."""
+    for step in on_tokens:
+        if step.kind is Kind.RUN_OWN_PLAY and not KeyLocation.parse(step.location).is_predecessor(step.key_id):
+            fleet[step.host].assumed_in_use.add(step.key_id)
 
 
 def _choose_token_step(

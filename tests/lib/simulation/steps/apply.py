@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 
 from simulation import hosts
@@ -78,6 +79,20 @@ def lose_uncertified_key(simulation: Simulation, choices: Choices) -> None:
     item["state"] = "absent"
     if simulation.run(command).succeeded:
         del host.items["dkim"]
+
+
+@step("routine", weight=0.5)
+def drop_name_and_revoke(simulation: Simulation, choices: Choices) -> None:
+    """Certify a further name, take it out of the item again, and run the command that ``apply`` then prints."""
+    host = choices.one("host", [host for host in simulation.world.hosts if _list_signing_files(host)])
+    name = choices.one("item", [name for name in _list_signing_files(host) if "request" in host.items[name]])
+    command = Run("apply", limit=host.name)
+    inventory.add_name(simulation, host, name)
+    simulation.run(command)
+    host.items[name]["request"]["subject_alt_name"].pop()
+    outcome = simulation.run(command)
+    if printed := re.search(r"keyops_unused_certificates=([0-9a-f,]+)", " ".join(outcome.warnings)):
+        simulation.run(Run("compromise", {"keyops_unused_certificates": printed[1], "keyops_reason": "unused"}))
 
 
 def _list_signing_files(host: Host) -> list[str]:

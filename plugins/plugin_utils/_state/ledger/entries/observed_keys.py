@@ -11,8 +11,10 @@ warning, and the next run makes up for it.
 
 from __future__ import annotations
 
+import contextlib
 import datetime
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from contextvars import ContextVar
 from dataclasses import asdict, dataclass, field
 from typing import Any, get_type_hints
 
@@ -162,6 +164,17 @@ class ObservedKey:
             self.certificate = certificate
 
 
+@dataclass(frozen=True)
+class CertificateChange:
+    """A location's recorded certificate has become another, or ``present`` is None because it has none now."""
+
+    location: str
+    former: Certificate
+    present: Certificate | None
+
+
+_changes: ContextVar[list[CertificateChange] | None] = ContextVar("certificate_changes", default=None)
+
 #: By key reference.
 ObservedKeys = dict[str, ObservedKey]
 _KEY_FIELDS = {
@@ -207,8 +220,11 @@ def update(vault: Vault | None, host: str, change: Callable[[ObservedKeys], None
     if vault is None or isinstance(vault, EmptyVault):
         return
 
+    changes: list[CertificateChange] = []
+
     def revise(table: journal.Table) -> journal.Entries:
         keys = _parse_table(table)
+        former = {location: key.certificate for location, key in keys.items() if key.certificate}
         for location, key_id in list_certified(keys).items():
             keys[location].certified_key = key_id
         change(keys)
@@ -216,6 +232,7 @@ def update(vault: Vault | None, host: str, change: Callable[[ObservedKeys], None
             keys = {key: ObservedKey() for key in managed_keys.find_undeclared(vault, host, keys)}
             change(keys)
         _date_missing_keys(vault, keys)
+        changes[:] = _list_changes(former, keys)
         return {key: _dump(observed) for key, observed in keys.items()}
 
     try:
@@ -226,6 +243,27 @@ def update(vault: Vault | None, host: str, change: Callable[[ObservedKeys], None
         return
     except VaultError as error:
         _report_failure(host, error)
+    else:
+        if (collected := _changes.get()) is not None:
+            collected += changes
+
+
+@contextlib.contextmanager
+def collect_changes() -> Iterator[list[CertificateChange]]:
+    """Yield a list that gets the changes of certificates which ``update`` stores in the block. This costs no read."""
+    changes: list[CertificateChange] = []
+    token = _changes.set(changes)
+    try:
+        yield changes
+    finally:
+        _changes.reset(token)
+
+
+def _list_changes(former: Mapping[str, Certificate], keys: ObservedKeys) -> list[CertificateChange]:
+    present = {location: key.certificate for location, key in keys.items() if key.certificate}
+    digests = {certificate.digest for certificate in present.values()}
+    gone = [location for location, certificate in former.items() if certificate.digest not in digests]
+    return [CertificateChange(location, former[location], present.get(location)) for location in gone]
 
 
 def _date_missing_keys(vault: Vault, keys: ObservedKeys) -> None:
