@@ -60,7 +60,7 @@ def test_no_key_is_made_in_place_of_a_lost_one(
     if rebuilt:
         (host.folder / "state").rename(host.folder / "gone")
     with pytest.raises(KeyLost) as lost:
-        host.run("private_key", check_mode=check_mode, keys=[item(host), item(host, "web.key")])
+        host.run("private_key", check_mode=check_mode, keys=[item(host), item(host, "web.key", lost="replace")])
     assert not (host.folder / "mail.key").exists()
     assert (host.folder / "web.key").exists() != check_mode, "the others are done"
     rows = lost.value.result["results"]
@@ -108,9 +108,10 @@ def test_a_new_key_takes_the_place_only_when_somebody_says_so(
     last = event_log.verify(vault).events[-1]
     vault.close()
     assert last.keys == ((made["key_id"], f"created: {host.folder}/mail.key in place of the lost key {before}"),)
-    # The place has no archived key now: what was never archived is not lost, but simply made again.
+    # The location has no archived key now, so the new key is the one that can be lost.
     lose(host, "mail.key")
-    assert host.run("private_key", keys=[item(host)])["changed"]
+    with pytest.raises(KeyLost, match=f"key {made['key_id'][:16]}.*It is not archived"):
+        host.run("private_key", keys=[item(host)])
 
 
 def test_archiving_goes_on_with_the_others(scene: story.Scene, host: story.Machine) -> None:
