@@ -26,7 +26,7 @@ argument_specs:
       keyops_issuer:
         description:
           - The issuer for keys that have a C(request). An item of C(keyops_keys) can override it with C(issuer), or disable it
-            with C(issuer=false). Without an issuer, you obtain the certificates yourself.
+            with C(issuer=false) if you obtain the certificate yourself.
           - Set exactly one of C(acme), C(adcs), C(pki), C(authority), C(tasks) and C(self_signed).
           - C(acme) is an ACME server, as in the option C(acme) of the module acme_order.
           - C(adcs) is Active Directory Certificate Services. It requires C(url) and C(template), and accepts C(ca_cert). It logs in
