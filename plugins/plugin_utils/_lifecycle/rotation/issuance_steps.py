@@ -115,7 +115,8 @@ def _keep_foreign_certificate(plan: KeyPlan, options: KeyOptions, host: HostFact
         return plan
     requests = [Check.NAMED, Check.INSTALLED_BEFORE] if options.is_selected else [Check.NAMED]
     is_named = bool(due_reasons.select(plan.reasons, requests))
-    objection = certificate.foreign.other_ca or (None if is_named else certificate.foreign.lost)
+    # The names come first: after ``issuer: false``, which ends the other objection, nothing compares them.
+    objection = (None if is_named else certificate.foreign.lost) or certificate.foreign.other_ca
     if objection is None:
         return plan
     if plan.step is NextStep.NONE:
