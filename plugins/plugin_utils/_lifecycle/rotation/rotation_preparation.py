@@ -30,7 +30,7 @@ from ..operations import archiving
 from ..provisioning import first_certificates, item_mistakes
 from ..provisioning.pass_results import PassOutcome
 from ..provisioning.provisioning_pass import PassSettings, ProvisioningPass
-from . import pending_orders, rotation_rows, rotation_steps
+from . import pending_orders, rotation_rows, rotation_steps, unrenewed_keys
 from .actions import NextStep
 from .planned_keys import PlannedKey
 from .rotation_state import RotationState
@@ -321,5 +321,9 @@ def _predict_outcome(state: RotationState, key: PlannedKey, outcome: PassOutcome
     is_prepared = key.row["next_key_id"] is not None and not gets_csr
     gets_certificate = any(row["changed"] for row in outcome.certificate_rows if row["key"] == key.row["next"])
     stays_refused = "verdict" in key.row and key.row["verdict"].is_less_usable and not gets_certificate
-    if not (is_prepared and (stays_refused or state.needs_operator(key.key))):
-        state.predict_rotation(key.key)
+    if is_prepared and (stays_refused or state.needs_operator(key.key)):
+        return
+    state.predict_rotation(key.key)
+    if state.progress.of(key.key).outcome == "waiting":
+        remedy = offer("Run this without --check, and have your CA answer the CSR that it writes", "repeat")
+        unrenewed_keys.report_waiting(state, key, remedy)

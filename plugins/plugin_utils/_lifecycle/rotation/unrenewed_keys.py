@@ -47,7 +47,8 @@ def note_attempts(state: RotationState) -> None:
 def report_waiting(state: RotationState, key: PlannedKey, remedy: Remedy) -> None:
     """Report a key whose successor waits for a certificate from the operator, if it is overdue."""
     if key.plan.is_overdue and not state.criteria.compromised:
-        cause = f"{key.key} is overdue: {key.plan.describe_reasons()}. Its successor waits: {key.row['problem']}"
+        obstacle = key.row["problem"] or "it needs a certificate"  # in check mode, there may be no successor yet
+        cause = f"{key.key} is overdue: {key.plan.describe_reasons()}. Its successor waits: {obstacle}"
         messages.report(Message("renewal-overdue", escape_controls(cause), remedy, key.key))
 
 
