@@ -69,7 +69,14 @@ def check_certificates_are_ordered_once(step: Transition) -> Iterator[str]:
         paths = [f"{item['certificate']}{suffix}" for item in items for suffix in ("", ".next")]
         installed = [_read_leaf(step.after, path) for path in paths]
         for order in orders:
-            require(order in installed, "apply: unused order", order.subject.rfc4514_string())
+            is_used = order in installed or _has_yielded_to_sharer(order, installed)
+            require(is_used, "apply: unused order", order.subject.rfc4514_string())
+
+
+def _has_yielded_to_sharer(order: x509.Certificate, installed: list[x509.Certificate | None]) -> bool:
+    """Return whether several hosts have a decryption key, for which each orders, and all take the same certificate."""
+    of_key = [leaf for leaf in installed if leaf and leaf.public_key() == order.public_key()]
+    return pki.allows_encryption(order) and len(of_key) > len(set(of_key))
 
 
 def _list_items(step: Transition) -> Iterator[tuple[Host, dict]]:
