@@ -50,6 +50,7 @@ class Key:
         signs: Whether a copy or an item of the key has ever shown that it signs.
         is_ca: Whether it has ever belonged to the item of a CA.
         is_stolen: Whether it is a key of the mesh that a thief has, whatever the product was told.
+        is_change_ordered: Whether an operator has ever asked to replace it, or to take it from its location.
         replaced: The true time at which it was first seen as a predecessor.
     """
 
@@ -69,6 +70,7 @@ class Key:
     signs: bool = False
     is_ca: bool = False
     is_stolen: bool = False
+    is_change_ordered: bool = False
     replaced: datetime.datetime | None = None
 
 
@@ -242,6 +244,7 @@ class Ledger:
         people_chains: By serial number, the chain of each certificate from the mesh that was released to a person.
         circulated: The serial numbers of the certificates that were ever on a disk outside a CA's records, also in a
             PKCS#12 file.
+        ordered: The serial numbers of the certificates that have first appeared during a run.
         parcel_reader: It knows all pages that the station has written.
     """
 
@@ -261,6 +264,7 @@ class Ledger:
         self.mesh_chains: list[bytes] = []
         self.people_chains: dict[int, bytes] = {}
         self.circulated: set[int] = set()
+        self.ordered: set[int] = set()
         self.parcel_reader = parcels.ParcelReader()
         self._released: list[Parcel] = []
         self._world = world
@@ -352,9 +356,11 @@ class Ledger:
         )
 
     def observe_run(self) -> State:
-        """Observe the world after a run, which has generated every key that is new."""
+        """Observe the world after a run, which has generated every key and ordered every certificate that is new."""
         known = set(self.keys)
+        issued = set().union(*(key.certificates for key in self.keys.values()))
         state = self.observe()
+        self.ordered |= state.issued - issued
         for key_id in self.keys.keys() - known:
             self.keys[key_id].is_generated = True
         return state

@@ -2,11 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The fleet's CA, and the keys and certificates that people make without the collection."""
+"""The fleet's CA, a public CA, and the keys and certificates that people make without the collection."""
 
 from __future__ import annotations
 
 import datetime
+import functools
 import hashlib
 import json
 import re
@@ -15,6 +16,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from cryptography import x509
+from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, mldsa, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID
@@ -69,6 +71,38 @@ def is_self_issued(certificate: x509.Certificate) -> bool:
     return certificate.issuer == certificate.subject
 
 
+def load_chain(content: bytes) -> list[x509.Certificate]:
+    """Return the certificates in PEM text."""
+    return x509.load_pem_x509_certificates(content)
+
+
+@functools.lru_cache(maxsize=256)
+def is_issued_by(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
+    """Return whether a certificate has an issuer's name and signature."""
+    try:
+        certificate.verify_directly_issued_by(issuer)
+    except (ValueError, TypeError, InvalidSignature):
+        return False
+    return True
+
+
+def list_host_names(certificate: x509.Certificate) -> list[str]:
+    """Return the DNS names among a certificate's alternative names."""
+    names = _list_entries(certificate, x509.SubjectAlternativeName)
+    return [name.value for name in names if isinstance(name, x509.DNSName)]
+
+
+def list_crl_urls(certificate: x509.Certificate) -> list[str]:
+    """Return the URLs of a certificate's CRL distribution points."""
+    return [point.full_name[0].value for point in _list_entries(certificate, x509.CRLDistributionPoints)]
+
+
+def _list_entries(certificate: x509.Certificate, kind: type) -> list:
+    return next(
+        (list(extension.value) for extension in certificate.extensions if isinstance(extension.value, kind)), []
+    )
+
+
 def read_issuer_id(signed: x509.Certificate | x509.CertificateRevocationList) -> bytes:
     """Return the authority key identifier of a certificate or CRL."""
     return signed.extensions.get_extension_for_class(x509.AuthorityKeyIdentifier).value.key_identifier
@@ -109,8 +143,8 @@ class Authority:
         published_crl: The last CRL before the CA's records were lost.
     """
 
-    def __init__(self, directory: Path, clock: Clock) -> None:
-        """Create the CA in a new directory."""
+    def __init__(self, directory: Path, clock: Clock, prefix: str = "") -> None:
+        """Create the CA in a new directory. The names of both its certificates begin with ``prefix``."""
         directory.mkdir()
         self.directory = directory
         self.key_path = directory / "ca.key"
@@ -119,6 +153,9 @@ class Authority:
         self.published_crl = b""
         self._has_key_file = True
         self._clock = clock
+        self._root_name = f"{prefix}Root CA"
+        self._name = f"{prefix}Issuing CA"
+        self._backup = directory.with_name(f"{directory.name}-backup")
         self._install_keys(generate_key(), generate_key())
 
     def use_post_quantum_keys(self) -> None:
@@ -128,13 +165,13 @@ class Authority:
     def _install_keys(self, root_key: object, key: object) -> None:
         self._root_key = root_key
         self._key = key
-        self.root = self._certify_ca("Root CA", self._root_key, days=30 * 365)
+        self.root = self._certify_ca(self._root_name, self._root_key, days=30 * 365)
         write_key(self.key_path, self._key)
         self.renew()
 
     def renew(self) -> None:
         """Give the issuing CA a new certificate for its key, valid for two years."""
-        self.certificate = self._certify_ca("Issuing CA", self._key, days=730)
+        self.certificate = self._certify_ca(self._name, self._key, days=730)
         self.certificate_path.write_bytes(self.certificate.public_bytes(PEM) + self.root.public_bytes(PEM))
 
     def certify_with_root(self, public_key: ec.EllipticCurvePublicKey) -> x509.Certificate:
@@ -175,9 +212,15 @@ class Authority:
         return self._key
 
     def lose_records(self) -> None:
-        """Delete the CA's records, which include its CRL."""
+        """Lose the CA's records, which include its CRL. Only a backup has them."""
         self.published_crl = self.read_crl().public_bytes(PEM)
-        shutil.rmtree(self.directory / "ca-records")
+        shutil.rmtree(self._backup, ignore_errors=True)
+        (self.directory / "ca-records").rename(self._backup)
+
+    def restore_records(self) -> None:
+        """Copy the records from their backup, unless the CA has begun new ones."""
+        if self._backup.exists() and self.read_crl() is None:
+            shutil.copytree(self._backup, self.directory / "ca-records", dirs_exist_ok=True)
 
     def read_crl(self) -> x509.CertificateRevocationList | None:
         """Return the CA's CRL after verifying its signature, or None if it has none."""
@@ -192,21 +235,22 @@ class Authority:
         (path,) = self.directory.glob(f"ca-records/*/revoked/{serial:x}.json")
         return datetime.datetime.fromisoformat(json.loads(path.read_text())["revoked_at"])
 
-    def issue(self, name: str, public_key: object, signs: bool) -> bytes:
+    def issue(self, name: str, public_key: object, signs: bool, further_names: Sequence[str] = ()) -> bytes:
         """Issue a certificate for TLS or for mail by hand, and return it with the issuing CA's in PEM."""
         usage = "digital_signature" if signs else "key_agreement"
         purpose = ExtendedKeyUsageOID.SERVER_AUTH if signs else ExtendedKeyUsageOID.EMAIL_PROTECTION
-        builder = self._start(name, public_key, "Issuing CA", self._key, days=365)
+        builder = self._start(name, public_key, self._name, self._key, days=365)
         builder = builder.add_extension(_build_usage(usage), critical=True)
         builder = builder.add_extension(x509.ExtendedKeyUsage([purpose]), critical=False)
         if signs:
-            builder = builder.add_extension(x509.SubjectAlternativeName([x509.DNSName(name)]), critical=False)
+            names = [x509.DNSName(host_name) for host_name in (name, *further_names)]
+            builder = builder.add_extension(x509.SubjectAlternativeName(names), critical=False)
         certificate = _sign(builder, self._key)
         return certificate.public_bytes(PEM) + self.certificate.public_bytes(PEM)
 
     def issue_stock_profile(self, name: str, public_key: object) -> bytes:
         """Issue a TLS certificate as FreeIPA does by default, and return it with the issuing CA's in PEM."""
-        builder = self._start(name, public_key, "Issuing CA", self._key, days=365)
+        builder = self._start(name, public_key, self._name, self._key, days=365)
         builder = builder.add_extension(_build_usage(*_STOCK_BITS), critical=True)
         builder = builder.add_extension(_STOCK_PURPOSES, critical=False)
         builder = builder.add_extension(x509.SubjectAlternativeName([x509.DNSName(name)]), critical=False)
@@ -215,7 +259,7 @@ class Authority:
 
     def issue_dual_use(self, name: str, public_key: object) -> bytes:
         """Issue one mail certificate for both signing and encryption, and return it with the issuing CA's in PEM."""
-        builder = self._start(name, public_key, "Issuing CA", self._key, days=365)
+        builder = self._start(name, public_key, self._name, self._key, days=365)
         builder = builder.add_extension(_build_usage("digital_signature", "key_agreement"), critical=True)
         builder = builder.add_extension(x509.ExtendedKeyUsage([ExtendedKeyUsageOID.EMAIL_PROTECTION]), critical=False)
         certificate = _sign(builder, self._key)
@@ -224,7 +268,7 @@ class Authority:
     def answer(self, request: x509.CertificateSigningRequest) -> bytes:
         """Issue by hand what a CSR asks for, and return it with the issuing CA's certificate in PEM."""
         name = request.subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)[0].value
-        builder = self._start(name, request.public_key(), "Issuing CA", self._key, days=365)
+        builder = self._start(name, request.public_key(), self._name, self._key, days=365)
         for extension in request.extensions:
             if not isinstance(extension.value, x509.SubjectKeyIdentifier):
                 builder = builder.add_extension(extension.value, extension.critical)
@@ -238,7 +282,7 @@ class Authority:
         return builder.sign(key, hashes.SHA256()).public_bytes(PEM)
 
     def _certify_ca(self, name: str, key: ec.EllipticCurvePrivateKey, days: int) -> x509.Certificate:
-        builder = self._start(name, key.public_key(), "Root CA", self._root_key, days)
+        builder = self._start(name, key.public_key(), self._root_name, self._root_key, days)
         builder = builder.add_extension(_build_usage("key_cert_sign", "crl_sign"), critical=True)
         builder = builder.add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
         if key is not self._root_key:

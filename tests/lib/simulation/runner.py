@@ -16,7 +16,7 @@ from pathlib import Path
 from unittest import mock
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
-from simulation import checks, faults, knowledge, locations, order_book, speedups
+from simulation import checks, faults, knowledge, locations, order_book, pki, speedups
 from simulation.checks import repetition
 from simulation.checks.messages import StatusCheck
 from simulation.checks.transition import Transition
@@ -126,6 +126,7 @@ class Simulation:
     def _run_once(self, run: Run, fault: Fault | None) -> Transition:
         before = self.state
         self._record_accepted_losses()
+        self._record_orders(run)
         self._record_last_days(run)
         if "keyops_accept_rollback" in run.variables and not run.check_mode:
             self.ledger.forgotten_holds.clear()
@@ -155,6 +156,22 @@ class Simulation:
             self.counts[f"check: {check.__name__}"] += bool(cases)
         knowledge.record(step)
         return step
+
+    def _record_orders(self, run: Run) -> None:
+        """Record the keys that a command or an item asks to change. A later run may finish that."""
+        if run.check_mode:
+            return
+        named = run.variables.get("keyops_rotate_key_ids", ())
+        named = tuple(named.split(",") if isinstance(named, str) else named)
+        for host in self.world.hosts:
+            is_for_all = "keyops_rotate_before" in run.variables and run.limit in (None, host.name)
+            exports = host.variables.get("keyops_exports", ()) if run.playbook == "deliver" else ()
+            delivered = [entry["key"] for export in exports for entry in export["keys"]]
+            for item in host.items.values():
+                key = self.state.find_key(item["key"])
+                if key:
+                    is_selected = is_for_all or key.key_id.startswith(named) or item["key"] in delivered
+                    key.is_change_ordered |= is_selected or _asks_for_another_key(item, key)
 
     def _record_last_days(self, run: Run) -> None:
         if run.playbook == "people" and not run.check_mode:
@@ -201,6 +218,12 @@ class Simulation:
         path = Path(self.world.build_environment()["XDG_STATE_HOME"], "keyops-controller/ids.jsonl")
         entries = [json.loads(line) for line in path.read_text().splitlines()]
         return next(entry[name] for entry in reversed(entries) if name in entry)
+
+
+def _asks_for_another_key(item: dict, key: Key) -> bool:
+    algorithm = pki.name_algorithm(key.private_key)
+    is_replaced = item.get("reuse_key") is False or item.get("regenerate") == "always"
+    return is_replaced or item.get("state") == "absent" or item.get("algorithm", algorithm) != algorithm
 
 
 @contextlib.contextmanager

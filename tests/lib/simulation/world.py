@@ -9,6 +9,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from agents import first_proofs
+from cryptography import x509
 
 from simulation import pki, token_reader
 from simulation.application import Application
@@ -48,6 +49,7 @@ class World:
         ca_items: That host's ``keyops_keys``.
         ca_token: The token that has the CA's key, or None while that is in a file.
         shared_token: The network HSM, if the fleet has one.
+        public_ca: Another CA, whose root is the only one of the controller's system, if the fleet has bought from one.
         web_site: Where all CAs publish their CRLs.
         mesh: The private CA that the inventory declares and its members, if there is one.
         staff: The people whose keys a station generates, if there is one.
@@ -63,6 +65,7 @@ class World:
         self.vault_path = directory / "vault/vault.db"
         self.mistyped_vault_path = directory / "vault/valut.db"
         self.authority = pki.Authority(directory / "ca", clock)
+        self.public_ca: pki.Authority | None = None
         self.web_site = WebSite(directory / "site")
         self.records_groups = True
         self.is_ca_on_controller = True
@@ -106,6 +109,21 @@ class World:
         self.ca_token = Token(self.directory / "ca.hsm", "ca")
         self.ca_token.import_signing_key("ca", self.authority.give_up_key_file())
         self.is_ca_on_controller = False
+
+    def add_public_ca(self) -> pki.Authority:
+        """Create another CA, and put its root into the controller's system roots."""
+        self.public_ca = pki.Authority(self.directory / "public-ca", self.clock, "Public ")
+        (self.public_ca.directory / "root.pem").write_bytes(self.public_ca.root.public_bytes(pki.PEM))
+        return self.public_ca
+
+    def list_roots(self) -> list[x509.Certificate]:
+        """Return the roots of the fleet's CA and of the public one."""
+        return [authority.root for authority in (self.authority, self.public_ca) if authority]
+
+    def find_ca(self, certificate: x509.Certificate) -> pki.Authority:
+        """Return the public CA if a certificate names that as its issuer, and otherwise the fleet's."""
+        is_bought = self.public_ca and certificate.issuer == self.public_ca.certificate.subject
+        return self.public_ca if is_bought else self.authority
 
     def list_tokens(self) -> list[Token]:
         """Return the tokens of the CA and of the hosts in the inventory."""
@@ -187,7 +205,10 @@ class World:
 
     def build_environment(self) -> dict[str, str]:
         """Return the environment variables of the operators' shell."""
-        return {"XDG_STATE_HOME": str(self.directory / "controllers" / self.controller)}
+        environment = {"XDG_STATE_HOME": str(self.directory / "controllers" / self.controller)}
+        if self.public_ca:
+            environment["SSL_CERT_FILE"] = str(self.public_ca.directory / "root.pem")
+        return environment
 
     def prove_once(self, vault_path: Path | None = None) -> None:
         """Give each member who has their keys an old proof, in the fleet's vault or another one, if that exists."""

@@ -15,6 +15,7 @@ from simulation.checks import (
     application,
     apply,
     certificate_status,
+    clients,
     clocks,
     deliveries,
     departures,
@@ -65,6 +66,9 @@ ALL = (
     serving.check_services_after_rotation,
     serving.check_hung_services,
     serving.check_old_key_stays_while_served,
+    clients.check_clients_keep_working,
+    clients.check_clients_read_a_current_crl,
+    clients.check_stored_data_stays_readable,
     renewals.check_requested_renewals,
     certificate_status.check_status_of_certificates,
     certificate_status.check_status_shows_what_is_unresolved,
@@ -156,6 +160,8 @@ ALL = (
 )
 #: A controller with a wrong clock cannot know what is due, and so cannot keep these. clocks.py has what it must keep.
 NEED_TRUE_TIME = (
+    clients.check_clients_keep_working,
+    clients.check_clients_read_a_current_crl,
     people_cas.check_crls_are_current,
     serving.check_services_after_rotation,
     certificate_status.check_status_of_certificates,

@@ -118,7 +118,7 @@ def _check_chain(step: Transition, host: Host, name: str) -> None:
         # The archive has no chain (roles/recovery/README.md). Such a key never does a TLS handshake.
         chain[1:] = [step.world.authority.certificate]
 
-    anchor = step.world.authority.root
+    anchor = step.world.find_ca(chain[0]).root
     if pki.is_self_issued(chain[0]):
         require(is_self_signed(host.items[name]), "3: placeholder", f"{subject} presents a self-signed certificate")
         anchor = chain[0]
