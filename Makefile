@@ -189,9 +189,9 @@ test-fresh: ## Run make demo and make test in a clone on a minimal Debian 12, as
 	@$(run) $(needs) root debootstrap conda-forge -- tests/tools/fresh-machine/run $(FRESH_USERS)
 
 .PHONY: simulate
-simulate: setup ## Simulate years of a fleet (HISTORIES=17 STEPS=40; START=name; KEYOPS_SEED; KEEP_GOING=true; REPLAY=file repeats a list of commands)
+simulate: setup ## Simulate years of a fleet (HISTORIES=18 STEPS=40; START=name; KEYOPS_SEED; KEEP_GOING=true; REPLAY=file repeats a list of commands)
 	@PYTHONPATH=$(build)/collections:agent:tests/lib $(run) $(stage) python -m simulation \
-		--histories $(or $(HISTORIES),17) --steps $(or $(STEPS),40) $(if $(START),--start "$(START)") $(if $(REPLAY),--replay "$(REPLAY)") $(if $(KEEP_GOING),--keep-going)
+		--histories $(or $(HISTORIES),18) --steps $(or $(STEPS),40) $(if $(START),--start "$(START)") $(if $(REPLAY),--replay "$(REPLAY)") $(if $(KEEP_GOING),--keep-going)
 
 .PHONY: released-plays
 released-plays: setup agent fleet-tree ## Run the last release's own scenarios and plays against this checkout (root; ONLY="hsm test_limit")

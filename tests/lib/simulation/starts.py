@@ -231,6 +231,27 @@ TEAMS_PLAY = Start(
     ),
 )
 
+_BOUGHT_STEPS = ("apply_when_due", "renew_bought_certificate", "move_to_fleets_ca", "follow_remedies")
+
+#: Two public sites have a public CA's certificates, with the item of ``adopt`` and with one that was written by hand.
+#: An application has a data key. The steps that are left out expect every certificate to be from the fleet's CA.
+ANOTHER_CA = Start(
+    "another CA",
+    commands=(
+        "adopt_bought_certificate host=host1",
+        "adopt_data_key host=host1",
+        "declare_bought_certificate host=host2",
+        "apply",
+    ),
+    favoured_steps=("apply_when_due", "follow_remedies"),
+    only_steps=(
+        *_BOUGHT_STEPS,
+        *("adopt_bought_certificate", "declare_bought_certificate", "adopt_data_key", "repair"),
+        *("apply", "provision", "scheduled_rotate", "rotate", "renew_now", "renew_ca", "status", "audit"),
+        *("edit_and_apply", "steal_key", "continue_procedure", "break_web_site", "end_outages"),
+    ),
+)
+
 #: The histories of one run take these in turn.
 CYCLE = (
     SCRATCH,
@@ -250,6 +271,7 @@ CYCLE = (
     OFFLINE_ROOT,
     PEOPLE,
     PEOPLE_WITH_PRIVATE_CA,
+    ANOTHER_CA,
 )
 
 

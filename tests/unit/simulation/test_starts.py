@@ -154,6 +154,18 @@ def test_the_members_of_a_private_ca_accept_each_other(simulation, start, root):
     assert simulation.counts[f"mesh: OpenSSL accepts a peer while the root is {root}"] >= 2
 
 
+def test_certificates_of_another_ca_are_served_beside_a_data_key(simulation):
+    _prepare(simulation, starts.ANOTHER_CA)
+
+    world = simulation.world
+    for host_name, item_name in (("host1", "legacy"), ("host2", "api")):
+        leaf, _issuer = serving.read_served_chain(world.find_host(host_name), item_name)
+        assert pki.is_issued_by(leaf, world.public_ca.certificate)
+    assert world.find_host("host1").items["legacy"]["issuer"] is False
+    assert [problem.id for problem in simulation.last.outcome.problems] == ["foreign-certificate-kept"]
+    assert simulation.state.vault.is_archived(_find_key(simulation, "host1", "data").key_id)
+
+
 def test_a_state_that_cannot_be_prepared_is_an_error(simulation):
     with pytest.raises(ValueError, match="end_outages"):
         _prepare(simulation, starts.Start("impossible", commands=("end_outages",)))
@@ -172,8 +184,8 @@ def test_all_favoured_steps_exist():
 
 
 @pytest.mark.parametrize("first", ["4711", "4711.5", "any.text"])
-def test_seventeen_histories_have_every_start(first):
-    taken = {starts.get_start(seed) for seed in starts.list_seeds(first, 17)}
+def test_one_cycle_of_histories_has_every_start(first):
+    taken = {starts.get_start(seed) for seed in starts.list_seeds(first, len(starts.CYCLE))}
 
     assert taken == set(starts.CYCLE)
 

@@ -195,11 +195,14 @@ def restore_crl(simulation: Simulation, remedy: dict, _failed: Run) -> None:
 
 @action
 def restore_file(simulation: Simulation, remedy: dict, _failed: Run) -> None:
-    """Bring back the CA's key, a moved CA's files, or a key of which a backup has the one that fits its certificate."""
+    """Bring back the CA's key or records, a moved CA's files, or the backup of the key that fits a certificate."""
     world = simulation.world
     path = Path(remedy["path"])
     if path == world.authority.key_path:
         world.authority.set_down(False, world.is_ca_on_controller)
+        return
+    if path.is_relative_to(world.authority.directory):
+        world.authority.restore_records()
         return
 
     found = find_item(simulation, str(path))
@@ -297,7 +300,7 @@ def update_chain(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     """Replace what follows the first certificate in a file with the CA's current certificate."""
     path = Path(remedy["path"])
     own, end, _chain = path.read_bytes().partition(b"-----END CERTIFICATE-----\n")
-    path.write_bytes(own + end + simulation.world.authority.certificate.public_bytes(pki.PEM))
+    path.write_bytes(own + end + _choose_ca(simulation, str(path)).certificate.public_bytes(pki.PEM))
 
 
 @action
@@ -309,8 +312,38 @@ def certify(simulation: Simulation, remedy: dict, _failed: Run) -> None:
         remedy = {"request": item["request"]["path"], "certificate": item["certificate"]}
     request = Path(remedy["request"])
     if request.is_file():
-        chain = simulation.world.authority.answer(x509.load_pem_x509_csr(request.read_bytes()))
-        Path(remedy["certificate"]).write_bytes(chain)
+        authority = _choose_ca(simulation, remedy["certificate"].removesuffix(".next"))
+        Path(remedy["certificate"]).write_bytes(authority.answer(x509.load_pem_x509_csr(request.read_bytes())))
+
+
+def _choose_ca(simulation: Simulation, certificate_path: str) -> pki.Authority:
+    """Return the CA of the certificate in use, or else the fleet's. A public CA keeps its own certificate current."""
+    world = simulation.world
+    content = simulation.state.files.get(certificate_path, b"")
+    authority = world.find_ca(pki.load_chain(content)[0]) if b"END CERTIFICATE-" in content else world.authority
+    if authority is world.public_ca:
+        authority.renew()
+    return authority
+
+
+def name_services(host: Host) -> None:
+    """Give each item the service that uses its key. No simulated service has sockets that could be searched."""
+    for name, item in host.items.items():
+        if name in host.list_services() and not item.keys() & {"reload", "restart"}:
+            host.declare(name, {**item, "verify": False})
+
+
+def add_certified_names(simulation: Simulation, host: Host) -> None:
+    """Add to each item the names of its certificate, if no run has ordered that."""
+    for item in host.list_present_items().values():
+        content = simulation.state.files.get(item.get("certificate"), b"")
+        if "request" not in item or b"END CERTIFICATE-" not in content:
+            continue
+        leaf = pki.load_chain(content)[0]
+        certified = [f"DNS:{name}" for name in pki.list_host_names(leaf)]
+        if certified and leaf.serial_number not in simulation.ledger.ordered:
+            declared = item["request"].get("subject_alt_name", [])
+            item["request"]["subject_alt_name"] = list(dict.fromkeys([*certified, *declared]))
 
 
 @action

@@ -179,11 +179,15 @@ def repeat(simulation: Simulation, remedy: dict, failed: Run) -> None:
 
 @action
 def correct(simulation: Simulation, remedy: dict, failed: Run) -> None:
-    """Give up a procedure for a host, a freeze or a key that no longer exists. A typing error lasts for one run."""
+    """Complete an item, or give up a procedure whose subject no longer exists. A typing error lasts for one run."""
     if remedy["text"].startswith(_SET_SUBJECT):
         _keep_root_subject(simulation, remedy["text"].removeprefix(_SET_SUBJECT))
     if remedy["text"].startswith(_UNKNOWN_SERIAL):
         _omit_serial(simulation, failed, remedy["text"].removeprefix(_UNKNOWN_SERIAL))
+    if remedy["text"].startswith("Name the server"):
+        hosts.name_services(simulation.world.find_host(remedy["from"]))
+    if remedy["text"] == "Add that to the item":
+        hosts.add_certified_names(simulation, simulation.world.find_host(remedy["from"]))
     if "declare its item again" in remedy["text"] and simulation.world.mesh:
         _repeat_with_abandoned_cas(simulation, failed)
     name = failed.variables.get("keyops_host") or failed.variables.get("keyops_compromised_host")

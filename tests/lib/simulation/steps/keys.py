@@ -47,13 +47,20 @@ def _adopt(simulation: Simulation, choices: Choices, issue: Callable[[str, objec
     key = pki.generate_key()
     pki.write_key(host.keys_dir / "legacy.key", key)
     (host.keys_dir / "legacy.pem").write_bytes(issue("old.example.com", key.public_key()))
+    item = ask_adopt(simulation, host, "legacy", manner)
+    if item:
+        host.declare("legacy", item)
 
-    directory = world.desk / f"adopt-{len(simulation.ledger.keys)}"
+
+def ask_adopt(simulation: Simulation, host: Host, name: str, manner: Manner) -> dict | None:
+    """Run ``adopt``, and return the item that it proposes for the key file of this name."""
+    directory = simulation.world.desk / f"adopt-{len(simulation.ledger.keys)}"
     simulation.run(Run("adopt", {"keyops_adopt_dir": str(directory)}, host.name), manner)
     for path in directory.glob(f"{host.name}.yml"):
         for item in yaml.safe_load(path.read_text())["keyops_keys"] or ():
-            if item["key"].endswith("legacy.key"):
-                host.declare("legacy", item)
+            if item["key"].endswith(f"/{name}.key"):
+                return item
+    return None
 
 
 @step("signing", weight=1.5)
