@@ -20,7 +20,7 @@ breaking_changes:
     ``pipx uninstall keyops-agent`` and ``pipx install --python python3.15 FILE``. The keys stay, and ``keyops-agent.exe`` still needs no Python.
   - >-
     **4a. A host's decryption key stays when its certificate is renewed,** because its application could not read stored data with a new one.
-    To get a successor at each renewal as before, set ``reuse_key: false``. If an application already lacks its key, the old one is next to the
+    To get a successor at each renewal as before, set ``reuse_key`` to ``false``. If an application already lacks its key, the old one is next to the
     new one, with 16 digits of its ID as a suffix.
   - >-
     **4b. Another tool's certificate keeps its names and its CA.** ``keyops_issuer`` replaced a bought certificate with one that its clients did

@@ -244,7 +244,7 @@ def _check_edits(key: KeyFacts, certificate: InstalledCertificate, criteria: Cri
     terms = certificate.changed_terms
     if terms is None or key.options.is_ca or key.usage == "certificate_signing":
         return
-    reason = Reason(Check.TERMS_CHANGED, f"its issuer has another {' and '.join(terms.names)} than at its order")
+    reason = Reason(Check.TERMS_CHANGED, f"its issuer was edited since its order ({', '.join(terms.names)})")
     if terms.failed and not reorders.is_due(terms.failed, terms.failure_count, criteria.now, None):
         futility = f"An order failed at {times.format_time(terms.failed)}, and is repeated after 1, 2 and 4 days"
         remedy = Remedy(f"To order now, run {APPLY.name} with {format_renewal_options(key.options.key)}")

@@ -74,7 +74,7 @@ def explain_lost(key: str, key_id: str, lost: Collection[str]) -> Message:
     cause = f"{place}: another tool installed its certificate, which is kept because the declared one lacks {lacking}"
     remedy = offer("Add that to the item", "correct")
     remedy += f". If no client needs it, run {APPLY.playbook} with {format_renewal_options(place)}"
-    return Message(KEPT, cause, remedy, place, key_id)
+    return Message("foreign-certificate-kept", cause, remedy, place, key_id)
 
 
 def explain_other_ca(key: str, current: IssuedCertificate) -> Message:
@@ -86,7 +86,7 @@ def explain_other_ca(key: str, current: IssuedCertificate) -> Message:
         "To renew it yourself, set issuer: false in its item", "set_option", key=place, option="issuer", value="false"
     )
     remedy += ". To move it to another CA, name that in the item's own issuer"
-    return Message(KEPT, cause, remedy, place, current.facts.key_id)
+    return Message("foreign-certificate-kept", cause, remedy, place, current.facts.key_id)
 
 
 def _format_purposes(oids: Collection[str]) -> list[str]:

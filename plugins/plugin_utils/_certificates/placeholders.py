@@ -16,7 +16,6 @@ from ...module_utils._base.option_specs import SELF_SIGNED
 from ...module_utils._base.playbook_names import APPLY
 from ...module_utils._base.remedies import Remedy
 from .._state.ledger.commands import format_renewal_options
-from . import foreign_certificates
 
 #: Why a root stays. Typically ``keyops_issuer`` now names this root, and its item has no issuer.
 KEPT_ROOT = "It is a root, so it is kept"
@@ -42,7 +41,7 @@ def explain_kept(key: str, path: str, key_id: str) -> Message:
         f"If clients have pinned it, set issuer: false in its item. Otherwise run {APPLY.playbook}, either after "
         f"you have given the key a purpose, or with {format_renewal_options(place)}"
     )
-    return Message(foreign_certificates.KEPT, cause, remedy, place, key_id)
+    return Message("foreign-certificate-kept", cause, remedy, place, key_id)
 
 
 def is_own_root(usage: str | None, installed_issuer_id: str | None) -> bool:

@@ -56,7 +56,7 @@ except ImportError as error:
 #: A certificate that expires this soon is replaced even by a less usable one, if clients trust that.
 LAST_RESORT = datetime.timedelta(days=2)
 _UNVERIFIED_SIGNATURE = "unverified-signature"
-_OUTSIDE_ROOTS = "certificate-outside-trusted-roots"
+_LOSSES_OF_TRUST = ("certificate-outside-trusted-roots", foreign_certificates.KEPT)
 
 
 class Standing(enum.Enum):
@@ -142,7 +142,7 @@ def find_refusal(
 ) -> CertificateRefused | None:
     """Return the refusal for the first loss that is not accepted. ``is_ordered`` is true if the key has an issuer."""
     for defect in defects:
-        is_untrusted = defect.message.id in (_OUTSIDE_ROOTS, foreign_certificates.KEPT)
+        is_untrusted = defect.message.id in _LOSSES_OF_TRUST
         counts = standing is Standing.CAN_STAY or (standing is Standing.EXPIRES_SOON and is_untrusted)
         if defect.is_loss and counts and not messages.is_accepted(defect.message):
             message = replace(defect.message, cause=f"{defect.message.cause}, so it is not used")
@@ -300,14 +300,14 @@ def _compare_trust(new: Candidate, in_use: IssuedCertificate, roots: TrustedRoot
         if roots.unknown_cas:
             unknown = " or ".join(roots.unknown_cas)
             remedy += f". If its root is {unknown}, which this run has not seen, also list a copy of that as a file"
-        yield Defect(Message(_OUTSIDE_ROOTS, cause, remedy), is_loss=True)
+        yield Defect(Message("certificate-outside-trusted-roots", cause, remedy), is_loss=True)
 
     may_lose_trust = new.move is not Move.ORDERED and has_other_cas(new, in_use)
     if may_lose_trust and system_roots.verify(old_ders) and not system_roots.verify(new_ders):
         cause = f"{new.path}: unlike the one in use, the certificate does not verify against the controller's roots"
         remedy = offer("Correct the issuer or its chain", "correct")
         remedy += ". If clients trust its root, add that to the controller's system roots"
-        yield Defect(Message(_OUTSIDE_ROOTS, cause, remedy), is_loss=True)
+        yield Defect(Message("certificate-outside-trusted-roots", cause, remedy), is_loss=True)
 
 
 def _needs_no_chain(new: Candidate) -> bool:

@@ -50,6 +50,7 @@ class MailOffice:
         if holder == HOST:
             item = self.fleet.declare("mail1", "mail", "smime_encryption", None, names=["anna@example.com"])
             del item["issuer"]
+            item["reuse_key"] = False  # as a person's key
             self.certificate_path = Path(item["certificate"])
         else:
             self.variables["keyops_people"] = [{"id": "anna", "name": "Anna", "email": "anna@example.com"}]

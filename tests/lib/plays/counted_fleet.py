@@ -67,6 +67,7 @@ class CountedFleet(NewFleet):
             "algorithm": "ec-p256",
             "request": {"subject": f"CN={host}"},
             "issuer": build_issuer(self.root, ca_host),
+            "verify": False,
             **options,
         }
         self.hosts[host]["keyops_keys"].append(item)

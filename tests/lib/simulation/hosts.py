@@ -230,8 +230,10 @@ class Host:
         elif name == "www":
             served = self.manager.get_served_path(name)
             item["verify"] = {"command": ["sh", "-c", f'cmp -s "$KEYOPS_CERTIFICATE" {served}'], "timeout": 1}
+        if name in ("mail", TOKEN_DECRYPTION_KEY):  # mail software also reads the old keys
+            item["reuse_key"] = False
         self.declare(name, item)
-        # In an incident, nothing could confirm a server that has no name, or that is reloaded and has no socket.
+        # Nothing could confirm a server that has no name, or that is reloaded and has no socket.
         is_server = item.get("request", {}).get("extended_key_usage") == ["serverAuth"]
         if "reload" in item or (is_server and "restart" not in item):
             item.setdefault("verify", False)

@@ -42,6 +42,7 @@ class World:
         stale_entries: By the name of a host whose machine is switched off, the host that has taken over its address.
         other_slice: The names of the hosts that job slicing has removed from the inventory.
         variables: Further variables of the group ``all``.
+        publishes_crl: Whether the fleet's issuer has a ``crl_url``.
         records_groups: Whether the officer records the recovery groups that a run finds.
         controller: The name of the controller from which the operators work.
         desk: The operators' working directory.
@@ -67,6 +68,7 @@ class World:
         self.authority = pki.Authority(directory / "ca", clock)
         self.public_ca: pki.Authority | None = None
         self.web_site = WebSite(directory / "site")
+        self.publishes_crl = True
         self.records_groups = True
         self.is_ca_on_controller = True
         self.ca_host = "ca1"
@@ -241,9 +243,10 @@ class World:
         for name in self.other_slice:
             del hosts[name]
 
+        crl_settings = self.web_site.build_settings() if self.publishes_crl else {"crl_url": False}
         shared = {
             "keyops_vault": {"path": str(self.vault_path), "create": True},
-            "keyops_issuer": {"authority": {**authority, "days": 90, **self.web_site.build_settings()}},
+            "keyops_issuer": {"authority": {**authority, "days": 90, **crl_settings}},
             "keyops_recovery_groups": self.office.build_groups(),
             "keyops_audit_crypttab": "",
             "keyops_audit_weak_keys": "off",

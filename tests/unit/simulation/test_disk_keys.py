@@ -120,6 +120,7 @@ def test_a_host_with_only_a_disk_gets_one_key(world, playbook):
 @pytest.mark.parametrize("playbook", ["provision", "rotate"])
 @pytest.mark.parametrize("key_names", [("backup",), ("api",), ()])
 def test_a_repeated_run_calls_the_host_once(world, playbook, key_names):
+    world.publishes_crl = False
     Server(world, *key_names).succeed()
     counter = mock.Mock()
     assert playbooks.play(replace(world.build_site(), before_call=counter), Run(playbook)).succeeded

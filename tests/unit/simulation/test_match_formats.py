@@ -132,8 +132,8 @@ def test_apply_asks_for_the_certificate_of_a_keystore_that_signs(app, tmp_path):
     story.create_key_and_certificate(key_path, certificate_path, "app", "EC:P-256", "digitalSignature")
     key = serialization.load_pem_private_key(key_path.read_bytes(), None)
     path = write_keystore(app, "app.p12", (key, x509.load_pem_x509_certificate(certificate_path.read_bytes())))
-    app.item = {"key": str(path), "purpose": "tls_server", "names": ["app.example.com"], "passphrase": PASSPHRASE}
-    app.item["issuer"] = "self_signed"
+    app.item = {"key": str(path), "purpose": "tls_server", "names": ["app"], "passphrase": PASSPHRASE}
+    app.item.update(issuer="self_signed", verify=False)
 
     assert f"Set certificate: {path} in the item" in app.run("apply", succeeds=False).output
 

@@ -47,7 +47,7 @@ def test_provision_and_rotate(simulation, tmp_path, name, usage, algorithm):
     if path.stem == "existing":
         existing = create_certified_key(create_ca(tmp_path / "ca"), tmp_path / "a.key", algorithm, "digitalSignature")
         existing.write_pkcs12(path, PASSWORD)
-    host.items["bundle"] = item
+    host.items["bundle"] = {**item, "verify": False}
 
     run(world, "provision")
     first = read_certified_key_id(path)

@@ -46,5 +46,5 @@ def test_a_toy_errand_is_batched_delegated_and_answered(tmp_path, monkeypatch):
     outcome = fleet.measure(Run("provision")).outcome
 
     assert outcome.succeeded, outcome.message
-    assert replies["host0"] == {"number": 0, "drawn_by": "host0", "is_open": True}
-    assert replies["host1"] == {"number": 1, "drawn_by": "host0", "is_open": True}
+    assert replies["host0"] == {"number": 1, "drawn_by": "ca", "is_open": True}
+    assert replies["host1"] == {"number": 2, "drawn_by": "ca", "is_open": True}

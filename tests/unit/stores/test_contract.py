@@ -75,6 +75,7 @@ class Lifecycle:
             purpose = "emailProtection" if self.decrypts else "serverAuth"
             request = {"path": str(self.bench.csr), "subject": "CN=mail", "extended_key_usage": [purpose]}
             self.item.update(request=request, certificate=str(self.bench.certificate), issuer=self.bench.issuer)
+            self.item["verify"] = False
         self.options = {"keys": [self.item], **self.bench.archiving}
 
     def generate(self) -> str:

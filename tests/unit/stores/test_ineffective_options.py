@@ -43,7 +43,7 @@ def test_extractable_for_a_signing_key(tmp_path):
 def test_an_rsa_key_for_tls_on_a_token_without_pss(tmp_path, monkeypatch):
     monkeypatch.setattr(generation_checks, "lacks_pss", lambda _token, private: private.key_type == "RSA")
     site = TokenSite(tmp_path, "authentication")
-    site.item.update(algorithm="rsa-2048")
+    site.item.update(algorithm="rsa-2048", verify=False)
     is_first = iter([True])
 
     def generate(variables):

@@ -211,8 +211,9 @@ class RotationItems:
         if self.rotated[key]["keep_ca"]:
             is_issuer = ca_moves.has_issued(issuer, current, host.playbook_dir, host.vault)
         lost = foreign_certificates.list_lost(desired.content, current, issuer.may_be_public)
+        missing = foreign_certificates.list_missing(desired.content, bool(item["subject_alt_name"]), current)
         return ForeignCertificate(
-            missing=tuple(foreign_certificates.list_missing(desired.content, bool(item["subject_alt_name"]), current)),
+            missing=tuple(missing) if SCOPES[self._params["scope"]].keeps_up else (),  # rotate corrects no names
             lost=foreign_certificates.explain_lost(key, current.facts.key_id, lost) if lost else None,
             other_ca=foreign_certificates.explain_other_ca(key, current) if is_issuer is False else None,
             has_unknown_ca=is_issuer is None,

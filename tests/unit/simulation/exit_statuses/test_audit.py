@@ -21,6 +21,7 @@ from simulation.exit_table import (
 
 
 def build(world):
+    world.publishes_crl = False  # it would expire before the certificates do
     world.add_host("api", "backup")
     exit_table.run(world, "provision")
     world.prove_once()

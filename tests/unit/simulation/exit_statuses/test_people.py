@@ -16,6 +16,7 @@ from simulation.exit_table import (
 
 
 def build(world):
+    world.publishes_crl = False  # a published CRL is always in use
     world.is_ca_on_controller = False
     world.add_staff().hire()
     exit_table.run(world, "people")

@@ -225,7 +225,7 @@ def test_a_placeholder_is_a_problem_and_only_replaced_with_a_purpose(bench, acti
     def add_purpose(_problem):
         run(declare_short(bench, "tls_server", issuer="self_signed"))
         assert read(item) == placeholder
-        options["keys"] = [declare_short(bench, "tls_server")]
+        options["keys"] = [declare_short(bench, "tls_server", verify=False)]
 
     problem_ends.check(
         "foreign-certificate-kept",
@@ -236,7 +236,7 @@ def test_a_placeholder_is_a_problem_and_only_replaced_with_a_purpose(bench, acti
     verify(item, bench.issuer["authority"])
     if action == "provision":
         assert Path(item["key"]).read_bytes() == key
-    assert not run(declare_short(bench, "tls_server"))["changed"]
+    assert not run(declare_short(bench, "tls_server", verify=False))["changed"]
 
 
 def test_a_placeholder_is_reported_before_the_ca_exists(bench):

@@ -38,6 +38,7 @@ def test_rules_receive_declarations_and_create_none():
     of_inventory = {"declared_keys.py", "rotation_items.py", "item_checks.py", "host_preparation.py"}
     of_inventory |= {"inventory_mistakes.py", "job_inputs.py"}  # on behalf of the plugins that check the inventory
     of_inventory |= {"host_ties.py"}  # on behalf of _plan_batches
+    of_inventory |= {"adoption_text.py"}  # for the items that adopt proposes
     # No plugin has the items of people, which are built from a row and an entry.
     assert rules == of_inventory | {"key_entries.py", "new_keys.py"}
 

@@ -38,7 +38,7 @@ class Site:
         self.ca = authorities.authority(directory / "ca", days=900)
         self.estate = Estate(scene, self.host, self.ca)
         self.issuer = self.estate.issuer
-        self.item = self.estate.item("www", algorithm="ec-p256")
+        self.item = self.estate.item("www", algorithm="ec-p256", verify=False)
         self.key = Path(self.item["key"])
         self.certificate = Path(self.item["certificate"])
 
@@ -223,7 +223,6 @@ def test_rotation_does_not_obtain_a_first_certificate(site: Site, replaces_key: 
 
 
 def test_compromised_key_is_replaced_even_without_a_certificate(site: Site, reported: list) -> None:
-    site.item["verify"] = False  # no server uses it
     result = site.rotate(compromised=[site.create_key_only()])
     assert result["outcomes"][site.item["key"]]["outcome"] == "rotated"
     assert count_violations(reported) == 1

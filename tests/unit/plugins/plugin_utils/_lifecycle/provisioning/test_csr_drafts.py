@@ -41,7 +41,7 @@ class Site:
         self.host = scene.machine("web1")
         self.estate = Estate(scene, self.host, ca)
         self.mail = self.estate.item("mail", algorithm="ec-p256", usage="key_agreement")
-        self.www = self.estate.item("www", algorithm="ec-p256")
+        self.www = self.estate.item("www", algorithm="ec-p256", verify=False)
         self.settings = {"issuer": self.estate.issuer, "key_owner": "web1", "recovery_groups": scene.groups()}
 
     def provision(self, *items):

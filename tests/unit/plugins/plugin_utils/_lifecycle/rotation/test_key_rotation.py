@@ -102,7 +102,7 @@ def test_what_is_due(rotated: RotationHost, monkeypatch: pytest.MonkeyPatch) -> 
     assert states(rotated, policy=policy, ahead="20d") == {"mail": "current", "plain": "current", "tls": "current"}
     assert states(rotated, policy=policy, ahead="60d") == {"mail": "due", "plain": "due", "tls": "current"}
     later(monkeypatch, 220)
-    assert states(rotated) == {"mail": "due", "plain": "current", "tls": "due"}
+    assert states(rotated) == {"mail": "renew", "plain": "current", "tls": "due"}
     (row,) = [row for name, row in rotated.plan().items() if name == "mail"]
     assert "certificate" in row["reasons"][0]
 

@@ -41,7 +41,7 @@ class Site:
         self.rejected = lambda certificate: False
 
     def item(self, name, **options):
-        item = self.estate.item(name, algorithm="ec-p256", **options)
+        item = self.estate.item(name, **{"algorithm": "ec-p256", "verify": False, **options})
         item["request"]["subject"] = f"CN={name}"
         return item
 
@@ -124,7 +124,11 @@ def _advance(monkeypatch):
 
 
 def test_due_keys_are_rotated_in_one_task_and_check_mode_predicts_it(site, advance):
-    items = [site.item("www"), site.item("mail", usage="key_agreement"), site.item("same", reuse_key=True)]
+    items = [
+        site.item("www"),
+        site.item("mail", usage="key_agreement", reuse_key=False),
+        site.item("same", reuse_key=True),
+    ]
     site.provision(*items)
     site.host.calls.clear()
     assert site.rotate(*items)["outcomes"] == {} and len(site.host.calls) == 1
@@ -173,7 +177,7 @@ def test_a_scheduled_job_reports_each_key(site, tmp_path):
         "ansible_connection": "local",
         "ansible_python_interpreter": sys.executable,
         "keyops_keys": [good, bad, idle],
-        "keyops_issuer": {"authority": {**site.issuer["authority"], "days": 40}},
+        "keyops_issuer": site.issuer,
         "keyops_vault": {"path": str(site.host.vault_path), "create": True},
         "keyops_state_dir": str(site.host.folder / "state"),
         "keyops_rotate_key_ids": [read_id(good)],
@@ -427,6 +431,7 @@ def test_a_chain_in_a_file_of_its_own_counts(site, tmp_path, option):
     root = site.estate.authority
     site.estate.authority = authority(tmp_path / "intermediate", root, days=2)
     item = {**site.estate.plant("www", *TLS), option: str(site.host.folder / "chain.crt")}
+    item.update(issuer=site.issuer, verify=False)
     Path(item[option]).write_bytes(site.estate.authority.certificate.read_bytes())
     result = site.rotate(item)
     assert list_outcomes(result) == {"www": "rotated"} and "in its chain" in result["results"][0]["reasons"][0]
@@ -447,7 +452,7 @@ def test_a_renewal_does_not_make_a_key_younger(site, advance):
 def test_a_later_run_does_not_split_a_shared_key(site, advance):
     other = Site(site.scene, "web2", site.estate.authority)
     site.host.hosts = other.host.hosts = ["web1", "web2"]
-    item, copy = (host.item("mail", usage="key_agreement") for host in (site, other))
+    item, copy = (host.item("mail", usage="key_agreement", reuse_key=False) for host in (site, other))
     site.provision(item)
     for option in ("key", "certificate"):
         shutil.copy(item[option], copy[option])
@@ -750,7 +755,7 @@ def test_a_bought_certificate_is_installed_for_a_reused_key_and_survives_a_rollb
     service = site.start(item)
     old_id, old = read_id(item), read_certificate(item)
     site.issuer = None
-    advance(17)
+    advance(21)
     assert f"as {item['certificate']}.next" in site.rotate(item)["msg"]
 
     path, bought = buy_certificate(site, item)
@@ -783,7 +788,7 @@ def test_a_bought_certificate_of_another_key_is_not_installed(site, advance, tmp
     path, _bought = buy_certificate(site, item, csr=create_csr(tmp_path, "other"))
     assert not site.rotate(item).get("failed")
     assert "unusable-supplied-certificate" in [message.id for message in reported]
-    advance(17)
+    advance(21)
     assert site.rotate(item)["error_class"] == "CertificateRefused"
     assert read_certificate(item) == old and path.exists()
 

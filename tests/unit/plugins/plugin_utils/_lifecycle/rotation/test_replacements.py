@@ -39,7 +39,7 @@ class Site:
         self.host = scene.machine("web1")
         self.ca = authority(scene.folder / "ca", days=900)
         self.estate = Estate(scene, self.host, self.ca)
-        self.item = self.estate.item("www", algorithm="ec-p256", **options)
+        self.item = self.estate.item("www", algorithm="ec-p256", verify=False, **options)
         self.item["request"].update(subject="CN=www", subject_alt_name=list(NAMES))
         issuer = {"authority": {**self.estate.issuer["authority"], "days": 90}}
         self.settings = {"issuer": issuer, "key_owner": "web1", "recovery_groups": scene.groups()}

@@ -160,6 +160,7 @@ def test_the_chain_of_another_key_with_the_same_name_is_dropped_if_an_own_root_h
     item = plant(estate)
     (tmp_path / "new").mkdir()
     estate.authority = authority(tmp_path / "new" / "ca")
+    item["issuer"] = estate.issuer
     prepare(estate, item)
     send_leaf_alone(estate)
     assert run_rotation(estate, item)["refused_certificates"] == []

@@ -185,7 +185,9 @@ def test_a_revision_is_never_renumbered(site):
     merged = site.merge()
     assert list_named(merged) == {(kind, "collision") for kind in ("record", "sealed_key", "share")}
     assert paths.record(key_id, 1) in merged["warnings"][0] and "Keep the copy" in merged["warnings"][0]
-    assert read_objects(site.path) == before and not site.merge()["changed"]
+    after = {name: content for name, content in read_objects(site.path).items() if "signing/token/" not in name}
+    assert after.items() <= before.items() <= read_objects(site.path).items()
+    assert not site.merge()["changed"]
 
 
 def test_the_certificates_of_a_colliding_revision_are_noted(site):

@@ -42,7 +42,8 @@ def migrate(source: Path, destination: Path) -> None:
 
 def objects(path: Path) -> list[str]:
     with open_vault({"backend": "sqlite", "path": str(path)}) as vault:
-        return [name for folder in ("records", "sealed", "signing", "requests") for name in vault.list(f"{folder}/")]
+        names = [name for folder in ("records", "sealed", "signing", "requests") for name in vault.list(f"{folder}/")]
+    return [name for name in names if not name.startswith("signing/token/")]  # a recovery notes where its key is
 
 
 def test_no_new_key_or_request_and_everything_old_comes_back(scene: story.Scene, tmp_path: Path) -> None:

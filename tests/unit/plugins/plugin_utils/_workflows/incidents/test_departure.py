@@ -35,6 +35,7 @@ class Station:
         path = self.host.keys_dir / name
         item = {"key": f"{path}.key", "certificate": f"{path}.pem", "usage": usage, "algorithm": "ec-p256", **options}
         item["request"] = {"path": f"{path}.csr", "subject": f"CN={name}", **(request or {})}
+        item["verify"] = False
         self.host.items[name] = item
         return item
 
