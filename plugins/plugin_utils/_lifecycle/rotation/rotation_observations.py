@@ -72,7 +72,7 @@ def _apply(state: RotationState, lost: Mapping[str, str], keys: ObservedKeys) ->
             keys[key].set_certificate(observed_certificates.read_certificate(text))
 
     for declared in state.items.declared:
-        if declared.is_absent:
+        if declared.is_absent and state.scope.keeps_up:  # rotate leaves it in use
             keys.pop(declared.key, None)
 
     new_paths = {}
