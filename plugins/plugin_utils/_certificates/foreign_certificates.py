@@ -77,6 +77,14 @@ def explain_lost(key: str, key_id: str, lost: Collection[str]) -> Message:
     return Message("foreign-certificate-kept", cause, remedy, place, key_id)
 
 
+def explain_unrequested(key: str, key_id: str, lost: Collection[str]) -> Message:
+    """Return the advice for a due certificate that the operator renews, with a CSR that lacks some of its names."""
+    place = key.partition("?")[0]
+    cause = f"{place}: unlike its certificate, its CSR lacks {describe.escape_for_display(', '.join(lost))}"
+    remedy = offer("Unless no client needs that, add it to the item, and run this again before you order", "correct")
+    return Message("csr-lacks-names", cause, remedy, place, key_id)
+
+
 def explain_other_ca(key: str, current: IssuedCertificate) -> Message:
     """Return the problem of a certificate whose clients may not trust ``keyops_issuer``."""
     place = key.partition("?")[0]

@@ -74,12 +74,14 @@ class ForeignCertificate:
         lost: The problem, if it has names that its item lacks.
         other_ca: The problem, if ``keyops_issuer`` is known not to have issued it.
         has_unknown_ca: Whether that issuer has yet to show which CA it is.
+        unrequested: In place of ``lost``, the advice for an item without an issuer.
     """
 
     missing: tuple[str, ...] = ()
     lost: Message | None = None
     other_ca: Message | None = None
     has_unknown_ca: bool = False
+    unrequested: Message | None = None
 
 
 @dataclass(frozen=True)

@@ -47,7 +47,7 @@ def _pebble(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pebble]:
 
 def describe_key(folder: Path, name: str, *names: str) -> dict:
     asked = {"path": str(folder / f"{name}.csr"), "subject": f"CN={names[0]}", "extended_key_usage": ["serverAuth"]}
-    key = {"key": str(folder / f"{name}.key"), "usage": "authentication", "algorithm": "ec-p256"}
+    key = {"key": str(folder / f"{name}.key"), "usage": "authentication", "algorithm": "ec-p256", "verify": False}
     return {**key, "request": {**asked, "subject_alt_name": [f"DNS:{each}" for each in names]}}
 
 

@@ -25,6 +25,7 @@ def test_two_calls_replace_the_due_key_and_warn_last_of_a_key_without_an_item(tm
                 "purpose": "tls_server",
                 "names": [f"{name}.example.com"],
                 "algorithm": "ec-p256",
+                "verify": False,
                 "issuer": {"self_signed": {"days": days[name]}},
             }
             for name in names

@@ -42,7 +42,8 @@ def test_the_result_tells_the_caller_what_has_changed(project, certificate):
     result_file = project.directory / "result.json"
     save = {"ansible.builtin.copy": {"dest": str(result_file), "content": "{{ keyops_provisioned.by_key | to_json }}"}}
     key = project.keys / "shop/tls.key"
-    project.add_role("shop", [{"key": str(key), "purpose": "tls_server", "names": ["{{ shop_name }}"]}], save)
+    item = {"key": str(key), "purpose": "tls_server", "names": ["{{ shop_name }}"], "verify": False}
+    project.add_role("shop", [item], save)
 
     def provision(name):
         project.variables["shop_name"] = name

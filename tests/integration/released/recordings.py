@@ -79,6 +79,12 @@ class Recording:
     def advance_clock(self, days: int) -> None:
         self.now += datetime.timedelta(days=days)
 
+    def decline_checks(self) -> None:
+        """Take the porting guide's step for the keys that no server uses."""
+        for variables in self.facts["hosts"].values():
+            for item in variables.get("keyops_keys", ()):
+                item.setdefault("verify", False)
+
     def try_play(self, playbook: str, **variables: object) -> Outcome:
         """Run a playbook in this process with the recorded inventory."""
         inventory = self.directory / "inventory.json"

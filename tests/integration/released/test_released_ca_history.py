@@ -26,6 +26,7 @@ def verify_as_member(old: Recording, relative_path: str) -> str:
 @EACH_SCENARIO
 def test_an_earlier_certificate_stays_valid(load: Load, scenario: str) -> None:
     old = load(scenario)
+    old.decline_checks()
     old.advance_clock(days=16)
     old.play("rotate")
     assert "OK" in verify_as_member(old, "first.pem")
@@ -46,6 +47,7 @@ def test_an_earlier_certificate_can_be_revoked(load: Load, scenario: str) -> Non
 @SINCE_2_0
 def test_a_root_that_a_run_has_supplied_is_dropped_unasked(load: Load) -> None:
     old = load("renamed-ca")
+    old.decline_checks()
     roots = old.directory / "web1/roots.pem"
     listed = roots.read_text()
     roots.write_text(listed + (old.directory / "ca/ca.pem").read_text())  # as from a backup

@@ -30,6 +30,7 @@ def test_the_copy_of_an_offline_root_has_the_crls_of_both_its_keys(load: Load) -
 
 def test_a_certificate_is_renewed_while_the_offline_root_is_switched_off(load: Load) -> None:
     old = load("offline-root")
+    old.decline_checks()
     certificate = old.directory / "web1/www.pem"
     released = certificate.read_text()
     old.unreachable = frozenset(["ca1"])

@@ -19,6 +19,7 @@ from .recordings import SINCE_1_2, SINCE_1_3, Load
 @SINCE_1_2
 def test_a_certificate_from_a_banned_ca_is_replaced(load: Load) -> None:
     old = load("banned-ca")
+    old.decline_checks()
     assert old.read_certificate_state("web1") == "revoked"
     old.play("rotate")
     assert old.read_certificate_state("web1") == "valid"
@@ -27,6 +28,7 @@ def test_a_certificate_from_a_banned_ca_is_replaced(load: Load) -> None:
 @SINCE_1_2
 def test_a_certificate_that_was_reported_as_revoked_is_replaced(load: Load) -> None:
     old = load("reported-revocation")
+    old.decline_checks()
     assert old.read_certificate_state("web1") == "revoked"
     old.play("rotate")
     assert "OK" in old.verify_certificate("web1/www.pem")

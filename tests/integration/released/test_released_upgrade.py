@@ -117,6 +117,7 @@ def test_a_shared_key_is_rotated_only_on_request_and_recovered_after_the_upgrade
 
 def test_a_rotation_after_the_upgrade_replaces_the_revoked_certificates(load: Load) -> None:
     old = load("imported-revocation")
+    old.decline_checks()
     old.play("provision")
     old.play("rotate")
     old.play("audit")

@@ -106,10 +106,9 @@ def test_a_certificate_in_another_directory_is_evidence_for_the_archive(estate):
 def test_another_tools_certificate_stays_with_a_warning(estate):
     item = estate.plant("www", *TLS, "subjectAltName=DNS:www.example.com,DNS:shop.example.com")
     before = read_files(item)
-    for names in (["DNS:www.example.com"], ["DNS:www.example.com", "DNS:new.example.com"]):
-        item["request"]["subject_alt_name"] = names
-        (warning,) = estate.provision(item)["warnings"]
-        assert "DNS:shop.example.com" in warning and read_files(item) == before
+    item["request"]["subject_alt_name"] = ["DNS:www.example.com", "DNS:new.example.com"]
+    (warning,) = estate.provision(item)["warnings"]
+    assert "DNS:new.example.com" in warning and read_files(item) == before
     item["request"]["subject_alt_name"] = ["DNS:www.example.com", "DNS:shop.example.com"]
     assert estate.provision(item)["warnings"] == []
 
@@ -138,15 +137,15 @@ def test_check_mode_predicts_which_certificates_change(estate):
     assert [row["changed"] for row in rows] == [False, True]
 
 
-def test_a_rotation_keeps_der_and_names_what_it_drops(estate):
+def test_a_rotation_keeps_der(estate):
     item = estate.plant("www", *TLS, "subjectAltName=DNS:shop.example.com")
     item["request"]["extended_key_usage"] = ["serverAuth"]
     for name, command in (("key", "pkey"), ("certificate", "x509")):
         Path(item[name]).write_bytes(openssl(command, "-in", item[name], "-outform", "DER"))
     estate.provision(item)
     estate.prepare(item, key_ids=[estate.plan(item)[0]["key_id"]])
-    (warning,) = estate.host.run("key_rotation", keys=key_options([item], "key_rotation"))["warnings"]
-    assert "DNS:shop.example.com" in warning and not any(b"-----" in content for content in read_files(item))
+    assert estate.host.run("key_rotation", keys=key_options([item], "key_rotation"))["changed"]
+    assert not any(b"-----" in content for content in read_files(item))
     public = openssl("pkey", "-inform", "DER", "-in", item["key"], "-pubout")
     assert public == openssl("x509", "-inform", "DER", "-in", item["certificate"], "-noout", "-pubkey")
 

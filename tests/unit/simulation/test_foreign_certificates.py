@@ -141,6 +141,23 @@ def test_another_ca_is_a_problem_from_the_first_run_until_the_item_names_an_issu
     assert verifies(site.www, site.root)
 
 
+def test_a_csr_for_the_operator_must_have_the_names_of_the_certificate(tmp_path):
+    site = Site(tmp_path)
+    site.install([WWW, SHOP])
+    site.www.update(issuer=False, names=[WWW])
+
+    def list_advice(**variables):
+        return [warning for warning in site.run(**variables).warnings if "its CSR lacks" in warning]
+
+    due = {"keyops_renew_before": times.format_time(times.now())}
+    assert not list_advice()
+    (advice,) = list_advice(**due)
+    assert f"DNS:{SHOP}" in advice
+
+    site.www["names"].append(SHOP)
+    assert not list_advice(**due)
+
+
 def test_a_banned_key_gets_a_certificate_of_the_default_issuer(tmp_path):
     site = Site(tmp_path)
     site.install([WWW, SHOP], site.other)

@@ -113,9 +113,11 @@ def _keep_foreign_certificate(plan: KeyPlan, options: KeyOptions, host: HostFact
         return plan
     if plan.is_banned or certificate.revocation or host.is_switched or criteria.compromised:
         return plan
+    if certificate.foreign.unrequested and plan.reasons:
+        return plan.add_messages(certificate.foreign.unrequested)
     requests = [Check.NAMED, Check.INSTALLED_BEFORE] if options.is_selected else [Check.NAMED]
     is_named = bool(due_reasons.select(plan.reasons, requests))
-    # The names come first: after ``issuer: false``, which ends the other objection, nothing compares them.
+    # The names come first: after ``issuer: false``, which ends the other objection, they are only advice.
     objection = (None if is_named else certificate.foreign.lost) or certificate.foreign.other_ca
     if objection is None:
         return plan

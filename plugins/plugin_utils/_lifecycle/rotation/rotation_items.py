@@ -194,9 +194,8 @@ class RotationItems:
         return ""
 
     def compare_foreign(self, key: str, row: CheckedRow, host: ManagedHost) -> ForeignCertificate | None:
-        """Compare a key's certificate with its item and its issuer, if it has both and the host has no order for it."""
-        option = self.get_issuer(key)
-        if option is None or row["issuer_id"] or row["asked"] or row["begun"]:
+        """Compare a key's certificate with its item and any issuer, if the host has no order for it."""
+        if row["issuer_id"] or row["asked"] or row["begun"]:
             return None
         try:
             request = self._read_request(key, row)
@@ -206,6 +205,13 @@ class RotationItems:
             return None
 
         item, desired, current = request
+        key_id = current.facts.key_id
+        option = self.get_issuer(key)
+        if option is None:
+            lost = foreign_certificates.list_lost(desired.content, current, may_be_public=True)
+            advice = foreign_certificates.explain_unrequested(key, key_id, lost) if lost else None
+            return ForeignCertificate(unrequested=advice)
+
         issuer = registry.load(option)
         is_issuer: bool | None = True
         if self.rotated[key]["keep_ca"]:
@@ -214,7 +220,7 @@ class RotationItems:
         missing = foreign_certificates.list_missing(desired.content, bool(item["subject_alt_name"]), current)
         return ForeignCertificate(
             missing=tuple(missing) if SCOPES[self._params["scope"]].keeps_up else (),  # rotate corrects no names
-            lost=foreign_certificates.explain_lost(key, current.facts.key_id, lost) if lost else None,
+            lost=foreign_certificates.explain_lost(key, key_id, lost) if lost else None,
             other_ca=foreign_certificates.explain_other_ca(key, current) if is_issuer is False else None,
             has_unknown_ca=is_issuer is None,
         )

@@ -132,6 +132,12 @@ ENTRIES: tuple[Entry, ...] = (
         "state directory",
     ),
     Entry(
+        "csr-lacks-names",
+        Kind.ADVICE,
+        "A certificate that you renew yourself is due, and has names that its item lacks",
+        "Add them to the item, unless no client needs them",
+    ),
+    Entry(
         "certificate-from-other-issuer",
         Kind.ADVICE,
         "A valid certificate is from the item's former issuer. The renewals of `apply` replace it",
