@@ -471,6 +471,11 @@ def _add_usage(proposal: _Proposal, evidence: Evidence, chosen: CertificateFile 
         _leave_for_archiving(proposal, chosen)
     elif chosen is not None:
         _add_csr_options(proposal, evidence, chosen)
+        if usage in algorithms.NONSIGNING:
+            proposal.notes.append(
+                "a renewal keeps this key; if a program selects it by its certificate, as for CMS, give that program "
+                "a copy of the present certificate for its stored data"
+            )
 
 
 def _leave_for_archiving(proposal: _Proposal, chosen: CertificateFile) -> None:

@@ -127,7 +127,7 @@ def _explain(location: str, unused: Sequence[Certificate], inventory: Sequence[s
     place = location if KeyLocation.parse(location).file else location.partition("?")[0]  # a query may have a PIN
     descriptions = [certificate.description for certificate in unused]
     names = [f"{found['subject']} (serial {found['serial']}, until {found['not_after']})" for found in descriptions]
-    cause = f"{place}: certificates for names that it no longer has stay valid: {join_first(names, _MAX_NAMED, '; ')}"
+    cause = f"{place}: certificates that the host has given up stay valid: {join_first(names, _MAX_NAMED, '; ')}"
     digests = commands.format_variable("keyops_unused_certificates", sorted(found.digest for found in unused))
     command = commands.format_command(inventory, "compromise", digests, "keyops_reason=unused")
     # It has no step for a program: only a person knows whether a copy is in use, and a revocation is permanent.

@@ -86,6 +86,22 @@ def test_a_dropped_name_is_revoked_and_the_key_in_use_stays(site, is_rotated):
     assert site.simulation.run(Run("status")).succeeded
 
 
+def test_a_key_whose_removal_is_refused_stays_in_use(simulation):
+    simulation.owes_first_proofs = False
+    item = simulation.world.add_host("mail").items["mail"]
+    assert simulation.run(Run("apply")).succeeded
+    (digest,) = list_digests(x509.load_pem_x509_certificate(Path(item["certificate"]).read_bytes()))
+    item["state"] = "absent"
+
+    for playbook in ("rotate", "apply"):
+        outcome = simulation.run(Run(playbook))
+        assert "keyops_unused_certificates" not in outcome.screen + " ".join(outcome.warnings)
+
+    assert not outcome.succeeded
+    assert not simulation.run(Run("compromise", {"keyops_unused_certificates": digest, "keyops_reason": "x"})).succeeded
+    assert not simulation.state.revoked
+
+
 def test_a_certificate_in_use_or_an_unknown_one_is_refused(site):
     assert "may still be installed on host1" in site.revoke(list_digests(site.read_certificate())).message
     assert "has no certificate with the fingerprint" in site.revoke(["0" * 64]).message

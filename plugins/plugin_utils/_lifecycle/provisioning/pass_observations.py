@@ -112,6 +112,8 @@ class PassObservations:
         observed_keys.respell(keys, [item["key"] for item in self.items["private_key"]])
         for item in self.items["private_key"]:
             key = item["key"]
+            if item["state"] == "absent" and key in reached and key not in self.outcome.errors:
+                keys.pop(key, None)
             if item["state"] != "present" or KeyLocation.parse(key).is_successor:
                 continue
             if not item["certificate"]:

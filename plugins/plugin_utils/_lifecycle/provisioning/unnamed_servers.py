@@ -26,7 +26,7 @@ def explain(key: str, is_stolen: bool = False) -> Message:
     """Return the problem of such an item, once its key or certificate is replaced."""
     former = "have the stolen key in memory" if is_stolen else "serve the old certificate"
     remedy = offer("Name the server in the item's restart or reload, or give the item verify", "correct")
-    remedy += ". If you have restarted it yourself, or none uses the key, set verify: false. Then run this again"
+    remedy += ". Only if no server uses the key, set verify: false. Then run this again"
     return Message(
         "service-not-named", f"{key}: its item names no service, so a server may still {former}", remedy, key
     )

@@ -62,6 +62,7 @@ from . import key_losses
 from .actions import REPLACING_STEPS, KeyPlan, NextStep
 
 SHARING_PAGE = "docs/reference/apply.md, Keys that hosts share"
+_RENEW_IN_RUNS = "Give its item a request and an issuer. Or submit its CSR to your CA, "
 #: The checks with which the operator asks for another key.
 _REQUESTED_REPLACEMENTS = (Check.NAMED, Check.GENERATED_BEFORE, Check.ALGORITHM)
 
@@ -117,10 +118,12 @@ def _keep_foreign_certificate(plan: KeyPlan, options: KeyOptions, host: HostFact
         return plan.add_messages(certificate.foreign.unrequested)
     requests = [Check.NAMED, Check.INSTALLED_BEFORE] if options.is_selected else [Check.NAMED]
     is_named = bool(due_reasons.select(plan.reasons, requests))
-    # The names come first: after ``issuer: false``, which ends the other objection, they are only advice.
-    objection = (None if is_named else certificate.foreign.lost) or certificate.foreign.other_ca
+    lost = None if is_named else certificate.foreign.lost
+    objection = certificate.foreign.other_ca or lost
     if objection is None:
         return plan
+    if lost and lost is not objection:  # after ``issuer: false``, which ends the first, the names are only advice
+        plan = plan.add_messages(lost)
     if plan.step is NextStep.NONE:
         return plan.add_messages(objection)
     refusal = replace(objection, cause=f"{objection.cause}. It is not replaced, although {plan.describe_reasons()}")
@@ -416,17 +419,17 @@ def _plan_renewal(plan: KeyPlan, options: KeyOptions) -> KeyPlan:
     """Plan a key that stays, and needs only a certificate."""
     if options.can_certify:
         return replace(plan, state="renew", step=NextStep.CERTIFY)
-    text = "replace its certificate yourself"
+    text = "and replace its certificate yourself"
     if options.next_certificate:
         text = f"save a new certificate of this key as {options.next_certificate} and run again"
     remedy = offer(text, "certify", key=options.key)
     only_expires = all(reason.check in (Check.EXPIRY, Check.CHAIN_EXPIRY) for reason in plan.reasons)
     if only_expires and not (plan.is_overdue or plan.is_urgent):
-        cause = f"{options.key} is due for renewal, and lacks request or issuer: {plan.describe_reasons()}"
-        advice = Message("renewal-is-due", cause, "Set both, or " + remedy, place=options.key)
+        cause = f"{options.key} is due for renewal, which no issuer does for it: {plan.describe_reasons()}"
+        advice = Message("renewal-is-due", cause, _RENEW_IN_RUNS + remedy, place=options.key)
         return replace(plan, state="renew", messages=(advice,))
     problem = OptionError(
-        f"{options.key} must be renewed, but lacks request or issuer in keyops_keys", "Set both, or " + remedy
+        f"{options.key} must be renewed, but lacks request or issuer in keyops_keys", _RENEW_IN_RUNS + remedy
     )
     return replace(plan, state="renew", problem=problem)
 

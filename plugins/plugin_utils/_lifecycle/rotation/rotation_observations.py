@@ -71,10 +71,6 @@ def _apply(state: RotationState, lost: Mapping[str, str], keys: ObservedKeys) ->
         elif text:  # without its item, a keystore cannot be read
             keys[key].set_certificate(observed_certificates.read_certificate(text))
 
-    for declared in state.items.declared:
-        if declared.is_absent and state.scope.keeps_up:  # rotate leaves it in use
-            keys.pop(declared.key, None)
-
     new_paths = {}
     for key, item in state.items.rotated.items():
         if key in state.unobserved:

@@ -123,9 +123,10 @@ def _offer_certification(text: str, key: PlannedKey) -> Remedy:
         return Remedy(
             "Its item has no request, so it has no CSR. Add request, or save a certificate there; then run again"
         )
+    request = build_successor_name(rotation_files.build_base_path(item, "request"))
+    text += f". The CSR to submit is {request}"
     if algorithms.cannot_sign(item["algorithm"] or key.row["algorithm"] or ""):
         text += ". This key cannot sign its CSR, which most CAs refuse; the issuer authority certifies such keys"
-    request = build_successor_name(rotation_files.build_base_path(item, "request"))
     certificate = build_successor_name(rotation_files.build_base_path(item, "certificate"))
     return offer(text, "certify", request=request, certificate=certificate)
 

@@ -451,7 +451,8 @@ def _record(state: RotationState, context: Context, kept: Kept, certificates: Ma
         managed_keys.record(host.vault, host.name, in_use)
 
     # The renewals record the other keys, from the observation.
-    recorded = [item for item in items if item["key"] in kept.touched or not state.scope.renews]
+    left = set(state.items.rotated).difference(kept.touched) if state.scope.renews else set()
+    recorded = [item for item in items if item["key"] not in left]
     if recorded:
         lists = {**kept.items, "private_key": recorded}
         inspected = {key: planned.row["key_id"] for key, planned in state.planned.items()}

@@ -45,7 +45,7 @@ ENTRIES: tuple[Entry, ...] = (
         "service-not-named",
         Kind.PROBLEM,
         "A TLS server has a new certificate, but its item names no service that could be notified or checked",
-        "Give the item restart, reload or verify. If you have restarted the server yourself, set verify: false",
+        "Give the item restart, reload or verify. Only if no server uses the key, set verify: false",
         is_acceptable=False,
     ),
     Entry(

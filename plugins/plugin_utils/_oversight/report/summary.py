@@ -64,7 +64,8 @@ def format_summary(
     lines += map(escape_controls, list_first(advice, _SHOWN, ", as in the warnings above"))
     problems = run_problems.read()
     if problems:
-        hosts_with_problems = join_first(sorted({problem.host for problem in problems}), _MAX_NAMED_ALIKE)
+        affected = {problem.host or "the controller" for problem in problems}
+        hosts_with_problems = join_first(sorted(affected), _MAX_NAMED_ALIKE)
         lines.append(escape_controls(f"{hosts_with_problems}: {len(problems)} PROBLEM(S), listed after the recap."))
     next_step = _find_next_step(hosts, keys, check_mode)
     if next_step:
