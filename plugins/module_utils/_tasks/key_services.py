@@ -12,13 +12,14 @@ An error in one key's options or files is reported in its row, and does not affe
 
 from __future__ import annotations
 
+import contextlib
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from .._base import receipt_files
 from .._base.errors import KeyopsError
 from .._base.host_task import AnyFlowResult, FlowResult, HostTask
-from .._lifecycle.rotation import served_notes, service_commands, service_updates
+from .._lifecycle.rotation import full_disks, served_notes, service_commands, service_updates
 from .._lifecycle.rotation.served_notes import ServedNote
 from .._protocol import key_services as protocol
 
@@ -80,7 +81,9 @@ def _record_attempt(task: _Task, state_dir: str) -> FlowResult[protocol.AttemptR
         running = tuple(sorted({*expected[key], *(notes[key].running or ())}))
         actions = _plan_records(notes[key], request["versions"][key], expected[key], request["stamps"])
         if (notes[key].running, notes[key].actions) != (running, actions) and not task.check_mode:
-            served_notes.write(state_dir, key, replace(notes[key], pending=True, running=running, actions=actions))
+            is_repeated = notes[key].pending and notes[key].running == running  # as after a restore
+            with full_disks.tolerate() if is_repeated else contextlib.nullcontext():
+                served_notes.write(state_dir, key, replace(notes[key], pending=True, running=running, actions=actions))
         row = protocol.AttemptRow(
             key=key,
             awaited=sorted(awaited_before.intersection(units)),

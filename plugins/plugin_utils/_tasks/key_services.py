@@ -177,7 +177,7 @@ def _conclude(task: _Task, notification: Notification, observed: Mapping[str, An
     confirmations = {}
     searched = {row["key"]: _list_searched_units(task, notification, row["key"], observed) for row in rows}
     replaced = [row for row in rows if searched[row["key"]] and row["old_key_id"] not in (None, row["key_id"])]
-    stolen = standing.find_banned(task.vault, [str(row["old_key_id"]) for row in replaced]) if replaced else ()
+    stolen = _find_stolen(task, {str(row["old_key_id"]) for row in replaced})
     for row in rows:
         service_outcomes.note_skipped_services(notification, row, finished_round)
         verdict = service_outcomes.evaluate(row, notification, finished_round)
@@ -218,6 +218,23 @@ def _conclude(task: _Task, notification: Notification, observed: Mapping[str, An
     notified = [outcome["key"] for outcome in reply.results if outcome["is_same_version"]]
     _record_observations(task, notification, notified, to_restore)
     return {"changed": bool(to_restore), "results": rows}
+
+
+def _get_cleared(task: _Task) -> service_outcomes.Cleared | None:
+    """Return what stands in for the vault, if that has failed."""
+    return (task.params["observed"] or {}).get("cleared")
+
+
+def _find_stolen(task: _Task, key_ids: set[str]) -> Collection[str]:
+    """Return those of the keys that are banned or, if the vault has failed, may be."""
+    cleared = _get_cleared(task)
+    if cleared is not None:
+        return key_ids.difference(cleared)
+    return standing.find_banned(task.vault, key_ids) if key_ids else ()
+
+
+def _find_restore_obstacle(task: _Task, previous: protocol.Previous) -> str | None:
+    return service_outcomes.find_restore_obstacle(previous, task.vault, _get_cleared(task))
 
 
 def _list_searched_units(
@@ -269,7 +286,7 @@ def _needs_attempt(task: _Task, notification: Notification, outcome: protocol.Co
         return False
     if key in notification["restored"] or not any(key in keys for keys in blamed) or not outcome["previous"]:
         return True
-    return service_outcomes.find_restore_obstacle(outcome["previous"], task.vault) is not None
+    return _find_restore_obstacle(task, outcome["previous"]) is not None
 
 
 def _record_loaded(task: _Task, rows: Collection[protocol.Row]) -> None:
@@ -324,7 +341,7 @@ def _record_outcome(
     if not failures:
         if outcome["is_seen"]:
             notification["seen"].append(key)
-        if outcome["previous"] and not service_outcomes.find_restore_obstacle(outcome["previous"], task.vault):
+        if outcome["previous"] and not _find_restore_obstacle(task, outcome["previous"]):
             notification["stopped"].append(key)
         notification["recovered" if was_restored else "confirmed"].append(key)
         if was_restored:
@@ -349,7 +366,7 @@ def _record_outcome(
         add_error(notification, key, "The present key and certificate stay in place", _offer_retry(key))
         return None
     previous = outcome["previous"]
-    obstacle = service_outcomes.find_restore_obstacle(previous, task.vault) if previous else outcome["obstacle"]
+    obstacle = _find_restore_obstacle(task, previous) if previous else outcome["obstacle"]
     if obstacle:
         notification["down"] |= bool(outcome["problem"])
         add_error(

@@ -11,7 +11,7 @@ The new key, certificate and CSR become the successor again, so the next run gen
 4. Forget the switch, and give the successor the form in which it was generated.
 
 After a kill before 3, the switch is still pending, and completing it (key_switch.py) undoes 1 and 2. After 3, the
-successor is ready. Each key and certificate has a name at all times.
+successor is ready. Each key and certificate has a name at all times. Steps 1 to 3 need no free space.
 
 Data may already be encrypted to a new nonsigning key, so such a switch is never undone. The caller checks what only
 the controller knows, such as bans and revocations.
@@ -30,7 +30,7 @@ from ..._base.locations.location import build_predecessor_name, build_successor_
 from ..._base.model import KeyFacts
 from ..certification import certificate_files
 from ..key_access import key_bundles
-from . import replaced_keys, rotation_files, rotation_lock, switch_files
+from . import full_disks, replaced_keys, rotation_files, rotation_lock, switch_files
 from .rotation_files import FileOption, PendingSwitch
 from .store import RestoreItem, RestoringStore
 
@@ -99,10 +99,11 @@ def restore(store: RestoringStore, item: RestoreItem, state_dir: str) -> None:
         switch_files.activate_public_files(item, pending.old_key_id)
         _swap_keys(store, item, pending)
 
-        replaced_keys.discard(state_dir, pending.key, pending.old_key_id)  # 4
-        rotation_files.remove_pending_switch(state_dir, pending.key)
-        _remove_second_names(item, pending)
-        store.complete_restore(item)
+        with full_disks.tolerate():  # 4
+            replaced_keys.discard(state_dir, pending.key, pending.old_key_id)
+            rotation_files.remove_pending_switch(state_dir, pending.key)
+            _remove_second_names(item, pending)
+            store.complete_restore(item)
 
 
 def _swap_keys(store: RestoringStore, item: RestoreItem, pending: PendingSwitch) -> None:

@@ -14,6 +14,7 @@ way back. The controller decides the rest, because it knows the bans and revocat
 
 from __future__ import annotations
 
+import contextlib
 import datetime
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -30,7 +31,7 @@ from ..._base.remedies import Remedy, offer
 from ..._pki.keys import pem
 from ..._protocol.key_services import Confirmation, ConfirmationRow, KeyItem, Previous, VerifyOption
 from ..certification import certificate_restore, served_certificates, uninstalled_certificates
-from . import key_restore, rotation_files, rotation_lock, served_keys, served_notes
+from . import full_disks, key_restore, rotation_files, rotation_lock, served_keys, served_notes
 from .served_keys import ServedKey
 from .served_notes import ServedNote
 from .store import RestoringStore
@@ -214,7 +215,9 @@ def _conclude(
     else:
         note = _build_loaded_note(key, old_note, check)
     if note != old_note:
-        served_notes.write(state_dir, key.item["key"], note)
+        is_on_way_back = has_failed or old_note.version == key.version
+        with full_disks.tolerate() if is_on_way_back else contextlib.nullcontext():
+            served_notes.write(state_dir, key.item["key"], note)
 
     if has_failed or (confirmation["is_stopped"] and key.switch and not row["is_seen"]):
         try:
@@ -277,19 +280,25 @@ def restore(item: KeyItem, version: str, open_store: StoreOpener, state_dir: str
         if previous["version"] != version:
             raise StateError("another process has changed the key's files meanwhile")
 
-        note = served_notes.read(state_dir, item["key"]) or ServedNote("", "")
-        served_notes.write(state_dir, item["key"], replace(note, version=version, pending=True, announced=""))
-        if previous["key_id"] != key.key_id:
+        if previous["key_id"] == key.key_id:
+            certificate_restore.restore(_to_certificate_item(item), state_dir)
+            cause, remedy = _describe_rejected(item, state_dir)
+            messages.report(Message("rejected-certificate-waits", f"{item['key']}: {cause}", remedy, place=item["key"]))
+        else:
             key_restore.restore(open_store(), item, state_dir)
-            if item["certificate"]:
-                path = build_successor_name(rotation_files.build_base_path(item, "certificate"))
-                cause = f"{item['key']}: The next rotation installs the rejected certificate again"
-                remedy = Remedy(f"to order a new one instead, remove {path}")
-                messages.report(Message("rejected-certificate-waits", cause, remedy, place=item["key"]))
-            return
-        certificate_restore.restore(_to_certificate_item(item), state_dir)
-        cause, remedy = _describe_rejected(item, state_dir)
-        messages.report(Message("rejected-certificate-waits", f"{item['key']}: {cause}", remedy, place=item["key"]))
+            _report_rejected_successor(item)
+
+        note = served_notes.read(state_dir, item["key"]) or ServedNote("", "")
+        with full_disks.tolerate():  # the note is pending already, because the notification has failed
+            served_notes.write(state_dir, item["key"], replace(note, version=version, pending=True, announced=""))
+
+
+def _report_rejected_successor(item: KeyItem) -> None:
+    if item["certificate"]:
+        path = build_successor_name(rotation_files.build_base_path(item, "certificate"))
+        cause = f"{item['key']}: The next rotation installs the rejected certificate again"
+        remedy = Remedy(f"to order a new one instead, remove {path}")
+        messages.report(Message("rejected-certificate-waits", cause, remedy, place=item["key"]))
 
 
 def _describe_rejected(item: KeyItem, state_dir: str) -> tuple[str, Remedy]:

@@ -13,7 +13,7 @@ from ..._base.model import KeyFacts
 from ..._lifecycle.certification import certificate_files
 from ..._lifecycle.key_access import key_bundles
 from ..._lifecycle.key_access.key_files import load_validated, read_facts
-from ..._lifecycle.rotation import rotation_files
+from ..._lifecycle.rotation import full_disks, rotation_files
 from ..._lifecycle.rotation.key_restore import get_next_path, get_old_path
 from ..._lifecycle.rotation.rotation_files import PendingSwitch
 from ..._lifecycle.rotation.store import RestoreItem, RestoringStore
@@ -45,7 +45,8 @@ class FileRestore(RestoringStore):
         """Link the new key to the successor's name, and write out the certificates of a combined file or keystore."""
         bundle = certificate_files.read(switch.key, item["passphrase"]) if key_bundles.is_requested(item) else None
         if bundle:
-            safe_files.replace(safe_files.NewFile(get_next_path(item, "certificate"), bundle.text.encode(), 0o644))
+            with full_disks.tolerate():  # the successor then needs another order
+                safe_files.replace(safe_files.NewFile(get_next_path(item, "certificate"), bundle.text.encode(), 0o644))
         rotation_files.create_hard_link(switch.key, get_next_path(item, "key"))
 
     def restore_predecessor(self, item: RestoreItem, switch: PendingSwitch) -> None:

@@ -11,7 +11,8 @@ A notification has one or two rounds. In the second, the services are notified o
 - The same holds for the parts of a notified unit that has no process (service_states.py). A part to which systemd
   does not pass the action on is reported as not notified, unless ``verify`` decides.
 - If a reload or restart fails, a service does not come back, or ``verify`` fails, the previous key and certificate are
-  restored, but never a banned key or a revoked or expired certificate.
+  restored, but never a banned key or a revoked or expired certificate. If the vault fails, its answer from before the
+  switch counts.
 - An unknown service, a unit that cannot reload or does not finish reloading, and a failure in the user's own tasks
   say nothing about the key. It stays, and remains pending.
 - So it does while an action that has missed its deadline may still be running. earlier_actions.py finds its outcome.
@@ -46,6 +47,10 @@ _AFTER_DEADLINE = (
     "(in the job's variables, if they set it). "
     "A later run finds out whether it has failed"
 )
+
+
+#: By the ID of each key that this run has found in use and not banned, its unrevoked certificates in hexadecimal DER.
+Cleared = Mapping[str, Sequence[str]]
 
 
 class Action(TypedDict):
@@ -453,8 +458,13 @@ def _describe_faults(unknown: Mapping[str, str], faults: _Faults) -> list[str]:
     return texts
 
 
-def find_restore_obstacle(previous: Previous, vault: Vault | None) -> str | None:
-    """Return why a previous key or certificate must not be used again, or None."""
+def find_restore_obstacle(previous: Previous, vault: Vault | None, cleared: Cleared | None = None) -> str | None:
+    """Return why a previous key or certificate must not be used again, or None.
+
+    ``cleared`` stands in for a vault that has failed.
+    """
+    if cleared is not None and previous["key_id"] not in cleared:
+        return "the vault has failed, so the previous key may be banned"
     if standing.find_banned(vault, [previous["key_id"]]):
         return "the previous key is banned as compromised"
     if not previous["certificate"]:
@@ -466,6 +476,8 @@ def find_restore_obstacle(previous: Previous, vault: Vault | None) -> str | None
         return "the previous certificate is unreadable"
     if certificate.validity[1] <= times.now():
         return "the previous certificate has expired"
+    if cleared is not None and certificate.facts.der.hex() not in cleared[previous["key_id"]]:
+        return "the vault has failed, so the previous certificate may be revoked"
     leaf = Leaf.of(certificate.parts)
     cause = certificate_standing.find_revoked(vault, [leaf]).get(leaf)
     if cause is RevocationCause.OWN:

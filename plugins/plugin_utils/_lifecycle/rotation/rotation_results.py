@@ -61,6 +61,8 @@ class RotatedValues(TypedDict, total=False):
     _needs_second_look: bool
     _has_due_keys: bool
     _recipients: dict[str, list[str]]
+    #: See ``service_outcomes.Cleared``.
+    _cleared: dict[str, list[str]]
 
 
 def list_replaced(outcomes: Mapping[str, OutcomeRow]) -> list[str]:
@@ -175,6 +177,8 @@ def _is_time_for_outdated(state: RotationState) -> bool:
 def build_changes(state: RotationState) -> TaskResult:
     """Return the members of a result that report what the task has changed."""
     changes: TaskResult = {**state.upkeep_values, "changed": state.changed, "diff": state.diff}
+    if state.cleared:
+        changes["_cleared"] = state.cleared
     if state.recipients:
         changes["_recipients"] = state.recipients
     if state.scope.keeps_up and state.progress.outdated:

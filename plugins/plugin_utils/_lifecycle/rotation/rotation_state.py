@@ -66,6 +66,7 @@ class RotationState:
         discarded, prepared, switched: The keys for which this task has taken that step, which it does not repeat.
         partners: By key reference, the other hosts of a shared key that this task may switch.
         new_passphrases: The keys whose passphrase this task has changed.
+        cleared: The keys with services as the task has found them; see ``service_outcomes.Cleared``.
         recipients: By the path of each age identity file that this task has archived, its recipients.
     """
 
@@ -98,6 +99,7 @@ class RotationState:
     partners: dict[str, list[str]] = field(default_factory=dict)
     new_passphrases: Sequence[str] = ()
     recipients: dict[str, list[str]] = field(default_factory=dict)
+    cleared: dict[str, list[str]] = field(default_factory=dict)
     vacated: list[str] = field(default_factory=list)
     changed: bool = False
     diff: list[Diff] = field(default_factory=list)

@@ -70,6 +70,7 @@ def survey(state: RotationState, peers: Peers) -> None:
         state.advice = planned_keys.ask_acme_servers(state.list_items(unsettled), rows, state.criteria.now)
 
     state.plan(keys)
+    _note_cleared(state)
     offline_cas.postpone_renewals(state)
     for key in keys:
         if state.progress.is_first and not _is_affected(state, state.planned[key]):
@@ -80,6 +81,17 @@ def survey(state: RotationState, peers: Peers) -> None:
         _stop_departed(state)
     _check_service_files(state)
     left_out.report_upkeep(state, [key for key in absent if key in existing])
+
+
+def _note_cleared(state: RotationState) -> None:
+    """Keep what the vault says about the keys with services, for a restore during which it fails."""
+    if state.host.vault is None:
+        return
+    for key in state.items.served.keys() & state.planned.keys():
+        planned = state.planned[key]
+        key_id, leaf = planned.row["key_id"], planned.row["leaf"]
+        if key_id and not planned.plan.is_banned:
+            state.cleared[key_id] = [leaf] if leaf and not planned.inspected.revocation else []
 
 
 def _inspect_with_other_keys(state: RotationState, certificate_paths: dict[str, str]) -> dict[str, str]:

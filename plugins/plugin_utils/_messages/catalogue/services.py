@@ -109,6 +109,6 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "restore-not-logged",
         Kind.ADVICE,
-        "A run that fails because it has restored a previous key or certificate could not add that to the event log",
+        "A run has restored a previous key or certificate, and could not record that in the vault or on the host",
     ),
 )

@@ -59,6 +59,8 @@ class HostWork:
         options: calls.ApplyOptions = {**self.options, "previous": previous}
         result = self.run.call(calls.APPLY, options, duty="archiver")
         upkeep_failure = result.values.pop("_upkeep_failure", None)
+        for key_id, certificates in result.values.pop("_cleared", {}).items():
+            self.services.cleared.setdefault(key_id, []).extend(certificates)
         self.accept(result.values)
         if upkeep_failure:
             failure = Failure.read(upkeep_failure)
@@ -88,6 +90,8 @@ class HostWork:
         """End the work on the host, since none of its keys can proceed."""
         self.values.pop("progress", None)
         self.progress = None
+        if self.services.failure and self.services.failure is not failure:  # it may be that a service is down
+            failure = Failure.join([failure, self.services.failure]) or failure
         failed: dict[str, Any] = {"changed": self.run.has_changed, **failure.build_result()}
         result = cast("ApplyResult", {**self.values, **failed})
         if self.services.is_down:

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from ....module_utils._base.errors import StateError
+from ....module_utils._base.errors import StateError, VaultError
 from ..._ansible.ca_inventory import InventoryCa
 from ..._ansible.failures import Failure
 from ..._ansible.module_calls import CallResult
@@ -70,12 +70,14 @@ class Services:
         is_down: Whether a service has not come back, which stops later batches.
         failure: That of the last notification.
         notified: The keys of all notifications so far.
+        cleared: What may be restored if the vault fails.
     """
 
     def __init__(self, run: Run, declared: Sequence[Declaration], settings: Settings) -> None:
         self.has_handler = False
         self.is_down = False
         self.notified: set[str] = set()
+        self.cleared: dict[str, list[str]] = {}
         self._run = run
         self._declared = declared
         self._settings = settings
@@ -117,12 +119,17 @@ class Services:
         first_options: calls.ServiceOptions = {**options, "changed_keys": changed_keys}
         result = run.call(calls.NOTIFY, first_options, first_duty)
         first_round = result.values
+        outage = None
         # A key that its services reject is restored once, so this repeats at most once.
         while result.is_complete and result.values["notification"]["pending"]:
             cause = self._run_user_tasks(result.values["switched"])
             options["observed"] = {**result.values["observed"], "failure": cause}
             result = run.call(calls.NOTIFY, options, settings.duty)
-        self.failure = result.failure
+            if result.failure and result.failure.is_any_of(VaultError):  # the failed service may be its proxy
+                outage = result.failure
+                options["observed"] = {**options["observed"], "cleared": self.cleared}
+                result = run.call(calls.NOTIFY, options)
+        self.failure = Failure.join([part for part in (result.failure, outage) if part]) if outage else result.failure
         self._notification = result.values["notification"] if result.is_complete else None
         if self._notification:
             self._note_outcomes(first_round, self._notification)
