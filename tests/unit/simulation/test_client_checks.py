@@ -22,7 +22,10 @@ FAULTS = {
         [(foreign_certificates, "list_lost", [])],
         ["declare_bought_certificate host=host2 further_name=yes", "move_to_fleets_ca of=host2/api days=340"],
     ),
-    "client: stored data": ([(key_reuse, "is_reused", False)], ["apply days=65"]),
+    "client: stored data": (
+        [(key_reuse, "is_reused", False)],
+        ["adopt_data_key host=host1", "apply_when_due of=host1/data days_left=25"],
+    ),
     "client: CRL": ([(crl_checks, "evaluate", None)], ["break_web_site fault=frozen", "steal_key key=key1"]),
 }
 
