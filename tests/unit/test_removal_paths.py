@@ -77,6 +77,7 @@ SAFE = {
         "Records.mark_notes_compared": OWN_NAME,
     },
     "module_utils/_pki/ca/crl.py": {"_sign": OWN_NAME, "_remove_files": OWN_NAME},
+    "module_utils/_pki/ca/crl_publication.py": {"_publish_file": OWN_FORMAT},
     "module_utils/_pki/ca/ca_history.py": {"store": OWN_NAME},
     "module_utils/_pki/ca/revocation_index.py": {"update": OWN_NAME},
     "module_utils/_data_recovery/decryption/earlier_outcomes.py": {"remove": STATE, "write": STATE},
@@ -250,6 +251,7 @@ SAFE = {
     "action/_check_job.py": {"ActionModule._run_entry_file": TEMPORARY},
     "plugin_utils/_ansible/spool.py": {"take": TEMPORARY},
     "plugin_utils/_certificates/acme/delay_files.py": {"write": STATE, "remove": STATE, "_remove_old_files": STATE},
+    "plugin_utils/_certificates/published_crls/publishing.py": {"_fetch_once": STATE},
     "plugin_utils/_custody/archive/import_report.py": {"Report.finish": OWN_FORMAT},
     "plugin_utils/_state/migration/vault_copy.py": {
         "Copier._complete": "objects in the new vault that are destroyed in the old one",

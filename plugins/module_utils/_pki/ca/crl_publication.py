@@ -6,6 +6,7 @@
 - Each file is DER, is world-readable and appears atomically. Nothing is read or written through a link in its place.
 - No CRL is replaced by one that lacks an unexpired revocation, or by an older one.
 - Another CA's CRL is not replaced before it expires, because its clients would lose it.
+- A file that is no CRL is never replaced.
 - One file's problem stops no other file.
 """
 
@@ -95,8 +96,9 @@ def _may_replace(path: str, content: bytes, crl: x509.CertificateRevocationList,
     """Return False if a file has a later CRL of the same CA. Raise StateError if it must stay for another reason."""
     try:
         published = crl_sets.parse(content)[0]
-    except FormatError:
-        return True  # no client can use it
+    except FormatError:  # a wrong directory or URL may name any file, even a key
+        remedy = Remedy("Correct crl_directory or crl_url. If it is a damaged CRL, move it away")
+        raise StateError(f"{path} is not a CRL, so it was not replaced", remedy) from None
 
     is_own = any(is_signed_by_key_of(published, signer) for signer in trusted_cas.load(request["signers"]))
     if not (is_own or crl_sets.expires_by(published, times.now())):

@@ -89,6 +89,11 @@ class PassObservations:
         created = {row["key"] for row in self.outcome.generated.rows if row["action"] == "created"}
         return created.intersection(item["key"] for item in self.items["private_key"] if item["certificate"])
 
+    def _list_removed(self) -> set[str]:
+        """Return the locations with ``state: absent`` whose removal is not refused."""
+        absent = {item["key"] for item in self.items["private_key"] if item["state"] == "absent"}
+        return absent.intersection(row["key"] for row in self.outcome.generated.rows).difference(self.outcome.errors)
+
     def _list_certified(self) -> set[str | None]:
         return {row["key"] for row in self.outcome.certificate_rows if row["changed"]}
 
@@ -110,10 +115,10 @@ class PassObservations:
         generated = self._list_generated()
         requests = {row["key"]: row for row in self.outcome.certificate_rows if row["problem"]}
         observed_keys.respell(keys, [item["key"] for item in self.items["private_key"]])
+        for key in self._list_removed():
+            keys.pop(key, None)
         for item in self.items["private_key"]:
             key = item["key"]
-            if item["state"] == "absent" and key in reached and key not in self.outcome.errors:
-                keys.pop(key, None)
             if item["state"] != "present" or KeyLocation.parse(key).is_successor:
                 continue
             if not item["certificate"]:

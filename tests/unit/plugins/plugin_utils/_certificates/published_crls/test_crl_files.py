@@ -96,9 +96,13 @@ def test_a_link_is_not_followed(tmp_path, ca):
     assert (tmp_path / "target").read_text() == "other"
 
 
-def test_a_damaged_or_private_file_is_corrected(tmp_path, ca):
+def test_another_file_stays_and_a_private_crl_is_corrected(tmp_path, ca):
     text, path = _sign(ca), tmp_path / "ca.crl"
-    path.write_text("damaged")
+    path.write_text("no CRL")
+    assert "is not a CRL" in _publish(tmp_path, ca, text)["error"]["message"]
+    assert path.read_text() == "no CRL"
+
+    path.unlink()
     assert _publish(tmp_path, ca, text)["changed"]
     path.chmod(0o600)
     assert _publish(tmp_path, ca, text)["changed"]
