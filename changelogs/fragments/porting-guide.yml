@@ -55,8 +55,9 @@ breaking_changes:
     **4h. An archived key** in encrypted PKCS#1 or SEC1 (``Proc-Type: 4,ENCRYPTED``) is the problem ``recovery-changes-ciphers``,
     because recovery would write PKCS#8, which its application may not read. Set ``profile: legacy`` in its item, and it returns as it was.
   - >-
-    **4i.** ``retire_host`` **stops for an unreadable file** in which the vault last saw one of the host's keys, such as an encrypted old key of your own play, instead of
-    passing with that key left on the host. Give the file an item with its passphrase, or move it off the host.
+    **4i.** ``retire_host`` **stops for an unreadable file** in which the vault last saw one of the host's keys, such as an encrypted old key
+    of your own play, instead of passing with that key left on the host.
+    Give the file an item with its passphrase, or move it off the host.
   - >-
     **5a.** ``keyops_efs`` **and** ``keyops_efs_packages`` **are removed,** so an inventory can no longer set them in the belief that they install
     something. They had no effect, because ``data_recovery`` decrypts EFS files without further packages. Delete both from your inventory and
