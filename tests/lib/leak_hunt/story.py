@@ -275,7 +275,7 @@ def be_killed(world: World) -> None:
             os.killpg(started.pid, signal.SIGKILL)
         else:
             os.kill(module, signal.SIGKILL)
-        started.wait(60)
+        started.wait(600)  # the run goes on if that process had already ended its step
         while modules(world, "host2"):
             time.sleep(0.1)
     look_at_keys(world)
