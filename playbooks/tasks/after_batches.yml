@@ -7,8 +7,8 @@
 - name: Switch the keys on shared HSMs
   ansible.builtin.include_tasks: switch_shared.yml
   when: >-
-    (__keyops_role == 'rotate' and keyops_rotation.progress.needs_pass | default(false))
-    or (__keyops_role == 'apply' and keyops_provisioned.progress.needs_pass | default(false))
+    (__keyops_role == 'rotate' and keyops_rotation.awaits_hosts | default(false))
+    or (__keyops_role == 'apply' and keyops_provisioned.awaits_hosts | default(false))
 
 - name: Summarize by key
   keyops.lifecycle._finish_run:

@@ -39,10 +39,12 @@ from ..plugin_utils._items import declarations, unknown_names
 from ..plugin_utils._items.declarations import Declaration
 from ..plugin_utils._lifecycle.batches import timetable
 from ..plugin_utils._lifecycle.declaration import declared_keys
+from ..plugin_utils._lifecycle.loop import history
+from ..plugin_utils._lifecycle.loop.history import HOST, Event, History, Move, Step
+from ..plugin_utils._lifecycle.loop.world import Play
 from ..plugin_utils._lifecycle.provisioning import service_states
-from ..plugin_utils._lifecycle.rotation import actions, rotation_peers
+from ..plugin_utils._lifecycle.rotation import actions
 from ..plugin_utils._lifecycle.rotation.rotation_peers import Peers
-from ..plugin_utils._lifecycle.rotation.rotation_progress import Progress
 from ..plugin_utils._state.vault.contract import Vault
 from ..plugin_utils._tasks import applied_keys
 
@@ -78,22 +80,13 @@ class ActionModule(LifecycleAction):
     def run(self, tmp: Any = None, task_vars: dict[str, Any] | None = None) -> TaskResult:
         """Do the work, and add what the role and the other hosts need."""
         result = super().run(tmp, task_vars)
-        unknown_names.add_to_rows(result.get("certified", {}).get("waiting", ()), self._names)
         self._add_recipients(result)
-        rotation_peers.announce(str(self._variables.get("inventory_hostname")), result)
-        if "progress" not in result:
-            return result
-        progress = Progress.load(result["progress"])
-        progress.names = {**self._names, **progress.names}
-        if progress.names:  # without facts, they are those of the keys' certificates
-            unknown_names.add_to_rows(progress.requests.waiting, progress.names)
-            result["progress"] = progress.dump()
         return result
 
     def _add_recipients(self, result: TaskResult) -> None:
         """Set the fact keyops_age_recipients, which other hosts and later plays can read without a further task."""
         recipients = result.pop("_recipients", {})
-        examined = {row["key"] for row in result.get("generated", {}).get("results", ())}
+        examined = set(result.pop("_examined", ()))
         own_keys = {item.key for item in self._declared if item.key in examined and item.options.get("format") == "age"}
         if not (recipients or own_keys):
             return
@@ -107,12 +100,10 @@ class ActionModule(LifecycleAction):
     def _scope(self) -> actions.Scope:
         return actions.SCOPES[self._user_options.get("scope") or "apply"]
 
-    def _read_progress(self) -> Progress | None:
-        """Return the state of the run's previous task, if there was one."""
+    def _read_history(self) -> History:
+        """Return the events of the run's earlier tasks."""
         previous = self._user_options.get("previous")
-        if isinstance(previous, Mapping) and "progress" in previous:
-            return Progress.load(previous["progress"])
-        return None
+        return History(history.load(previous if isinstance(previous, list) else ()))
 
     def _call_host(self, params: dict[str, Any], step: str | None, relay: object) -> AnyHostReply:
         self._require_pipelining()
@@ -125,8 +116,7 @@ class ActionModule(LifecycleAction):
             return bool(options.get("archive"))
         if self._scope.keeps_up:
             return bool(options.get("keys") or options.get("disks"))
-        progress = self._read_progress()
-        return progress is not None and progress.requests.creates_vault
+        return self._read_history().read(HOST).get("needs_vault", False)
 
     def _validate_options(self) -> dict[str, Any]:
         """Validate the options except the lists of items, which the modules that use them validate."""
@@ -147,9 +137,9 @@ class ActionModule(LifecycleAction):
 
     def _find_names(self, declared: Sequence[Declaration]) -> Mapping[str, unknown_names.Names]:
         """Return the names that need facts. A run gathers them once, and never to replace stolen keys."""
-        progress = self._read_progress()
-        if progress:
-            return dict(progress.names)
+        earlier = self._read_history()
+        if earlier.of(HOST, Step.FIND):
+            return {key: names for event in earlier.events for key, names in event.details.get("names", {}).items()}
         if self._user_options.get("compromised") or self._user_options.get("certify"):
             return {}
         return self._gather_names(declared)
@@ -160,7 +150,8 @@ class ActionModule(LifecycleAction):
             with late_warnings.assume_partial_list(self._scope.has_partial_lists):
                 return applied_keys.run(task, self._describe_play(task))
         except HostUnreachable as error:
-            if task.params["previous"] or task.params["certify"] or self._host_changes or not self._scope.renews:
+            has_begun = bool(self._read_history().of(HOST, Step.FIND))
+            if has_begun or task.params["certify"] or self._host_changes or not self._scope.renews:
                 raise
             if task.is_offline_host(task.host):
                 return self._skip_offline_host(task, error)
@@ -184,18 +175,9 @@ class ActionModule(LifecycleAction):
             message = f"{str(error).rstrip()}. {absent_cas.NEEDED}, and repeat this command"
             raise HostUnreachable(message) from None
         task.show(f"{task.host} is unreachable and skipped, because its CA is offline.")
-        return {
-            "changed": False,
-            "results": [],
-            "key_ids": {},
-            "lost": None,
-            "outcomes": {},
-            "expires": {},
-            "switched": [],
-            "removed": [],
-        }
+        return {"changed": False, "_events": history.dump([Event(Move(HOST, Step.FIND))])}
 
-    def _describe_play(self, task: ControllerTask[Any, Vault | None]) -> applied_keys.Play:
+    def _describe_play(self, task: ControllerTask[Any, Vault | None]) -> Play:
         others = [name for name in self._variables.get("ansible_play_hosts_all", ()) if name != task.host]
         peers = Peers(
             names=others,
@@ -214,7 +196,7 @@ class ActionModule(LifecycleAction):
         read_origin = partial(item_origins.read, self._templar, self._variables)
         cas = DeclaredCas(self._templar, self._variables, task.transport == "local", task.lockstep)
         find_root_error = partial(self._find_undeclared_root, task)
-        return applied_keys.Play(peers, self._declared, read_origin, cas, find_root_error, self._query_service)
+        return Play(peers, self._declared, read_origin, cas, find_root_error, self._query_service, self._names)
 
     def _query_service(self, name: str) -> TaskResult:
         """Return a service's state. If that is unknown, the key proceeds, and its notification reports the cause."""

@@ -113,19 +113,9 @@ options:
     type: bool
     default: false
   previous:
-    description: >-
-      Internal. The role sets it, to an empty dictionary at first, and then to the state of the run and the results of
-      its own tasks.
-    type: dict
-  skipped:
-    description: Internal. The keys that wait for their recovery or their first certificate, and are not inspected.
+    description: Internal. The role sets it to the events of the run so far. The task then returns only its new events.
     type: list
-    elements: str
-    default: []
-  is_second_look:
-    description: Internal. An earlier task of the run has done the upkeep, and has left the renewals to this one.
-    type: bool
-    default: false
+    elements: dict
   trust_scope:
     description: Internal. The role sets it if it is going to write C(ca_file) or C(crl_file).
     type: str
@@ -167,31 +157,20 @@ EXAMPLES = r"""
 
 RETURN = r"""
 generated:
-  description: What M(keyops.lifecycle.private_key) returns for the keys of the upkeep.
-  returned: when this step was reached
+  description: The C(results) of M(keyops.lifecycle.private_key) for the keys that were made to match their items.
+  returned: unless O(scope=rotate)
   type: dict
 archived:
   description: The same for M(keyops.lifecycle.key_archive).
-  returned: when this step was reached
+  returned: unless O(scope=rotate)
   type: dict
 requested:
   description: The same for M(keyops.lifecycle.csr).
-  returned: when this step was reached
+  returned: unless O(scope=rotate)
   type: dict
 certified:
-  description: >-
-    The same for M(keyops.lifecycle.key_certificate). Its member C(waiting) has the CSRs of issuers that require further
-    tasks. Each has a C(round), which is higher than that of its CA's own CSR.
-  returned: when this step was reached
-  type: dict
-failed_keys:
-  description: The keys whose upkeep has failed.
-  returned: when there are any
-  type: list
-  elements: str
-key_errors:
-  description: For each of RV(failed_keys), the C(class) and C(message) of its first problem.
-  returned: when there are any
+  description: The same for M(keyops.lifecycle.key_certificate).
+  returned: unless O(scope=rotate)
   type: dict
 results:
   description: >-
@@ -219,7 +198,7 @@ outcomes:
     - C(doubt) has the message if a TLS server's stolen key was replaced, and its item names no service.
     - If the switch of a key on a shared HSM waits, C(outcome) is V(waiting) or V(failed), and C(waits_for) lists the
       hosts that are not ready.
-  returned: if the task has examined the keys for renewal
+  returned: always
   type: dict
 expires:
   description:
@@ -291,9 +270,7 @@ ARGUMENT_SPEC = {
     "notify_tasks": {"type": "str"},
     **option_specs.SETTLING_TIME,
     "handlers": {"type": "bool", "default": False},
-    "previous": {"type": "dict"},
-    "skipped": {"type": "list", "elements": "str", "default": []},
-    "is_second_look": {"type": "bool", "default": False},
+    "previous": {"type": "list", "elements": "dict"},
     "trust_scope": {"type": "str"},
     "certify": {"type": "list", "elements": "dict", "default": [], "no_log": True},
     "archive": {"type": "list", "elements": "dict", "default": [], "no_log": True},

@@ -35,10 +35,8 @@ class Options(DiskOptions, CriteriaOptions, StateDirOptions, PolicyOptions):
     notify_tasks: str | None
     settling_time: float
     handlers: bool
-    #: None, or a ``Previous`` of the controller's rotation_progress.py.
-    previous: Any
-    skipped: list[str]
-    is_second_look: bool
+    #: The events of the run's earlier tasks; None unless a routine calls the module.
+    previous: list[dict[str, Any]] | None
     #: Set by a role that is going to write ``ca_file`` or ``crl_file``, so that the trusted roots are checked first.
     trust_scope: str | None
     #: With these two, the task only installs certificates that errands have obtained, and adds them to the records.

@@ -273,8 +273,6 @@ class Row(CertificateSummary):
 class _WaitingInPass(TypedDict, total=False):
     #: The key's location in ``keyops_keys``, if ``key`` is that of its successor or of a staged file.
     declared_key: str
-    #: The number of declared CAs to certify first.
-    round: int
     #: In a rotation, these options of the key's item.
     renew: bool
     replaces: str | None

@@ -245,8 +245,6 @@ class TrustRequest(TypedDict):
     removable_roots: list[str]
     #: The key IDs of the former roots that stay, although only their name links them to a listed CA.
     namesakes: list[str]
-    #: False if the run updates the files again, which may end their problems.
-    is_last: bool
 
 
 class FormerEntry(TypedDict):

@@ -283,11 +283,9 @@ def _list_rows(result: Mapping[str, Any], member: str = "results") -> list[Mappi
 
 
 def _list_failed_in_step(result: Mapping[str, Any]) -> list[str]:
-    """Return the keys and disks that a step reports as lost, or for which its upkeep, issuers or services failed."""
-    keys = [*_list_names(result, "failed_keys"), *_list_names(result, "uncertified")]
-    keys += _list_names(_get_mapping(result, "services"), "errors")
-    for operation in ("generated", "archived"):
-        keys += _list_names(_get_mapping(result, operation), "lost_keys")
+    """Return the keys and disks that have failed or are lost according to a step."""
+    outcomes = _get_mapping(result, "outcomes")
+    keys = [str(key) for key in outcomes if _get_mapping(outcomes, key).get("outcome") == "failed"]
     return keys + _list_failed_disks(result.get("disks"))
 
 

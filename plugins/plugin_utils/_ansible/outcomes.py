@@ -54,16 +54,21 @@ class Outcome[RowT]:
         """Return the function's outcome, an empty one if it returns None, or a failed one for its error."""
         try:
             return work() or cls()
-        except HostFailed as error:
-            return cls(
-                changed=bool(error.result.get("changed")),
-                rows=error.result.get("results", ()),
-                diff=error.result.get("diff", ()),
-                failure=Failure.of_error(error),
-                further_values=_select_further(error.result),
-            )
         except errors.KeyopsError as error:
+            return cls.of_error(error)
+
+    @classmethod
+    def of_error(cls, error: errors.KeyopsError) -> Self:
+        """Return a failed outcome, with all that the host has reported."""
+        if not isinstance(error, HostFailed):
             return cls(failure=Failure.of_error(error))
+        return cls(
+            changed=bool(error.result.get("changed")),
+            rows=error.result.get("results", ()),
+            diff=error.result.get("diff", ()),
+            failure=Failure.of_error(error),
+            further_values=_select_further(error.result),
+        )
 
     def merge[OutcomeT: Outcome[Any]](self: OutcomeT, later: OutcomeT) -> OutcomeT:
         """Return one outcome for two attempts, without a failure. Each row must have the member ``key``."""

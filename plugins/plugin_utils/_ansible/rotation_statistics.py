@@ -37,15 +37,14 @@ def read_rotated_keys(result: Mapping[str, Any], check_mode: bool) -> dict[str, 
     if not isinstance(outcomes, Mapping) or not isinstance(expiry_times, Mapping):
         return None
 
-    in_progress = _list_in_progress(result)
-    unnotified = _list_unnotified(result)
+    unfinished = result.get("_unfinished") or ()
     keys = {}
     for key in {**expiry_times, **outcomes}:
         expiry_text = expiry_times.get(key)
         expires = _read_time(expiry_text)
         is_masked = expiry_text is not None and expires is None
         outcome = _read_outcome(outcomes.get(key), check_mode)
-        if key in unnotified or (key in in_progress and key not in outcomes):
+        if key in unfinished:
             outcome = "failed"  # a later result replaces this one, unless the host is lost or the run is cut off
         keys[str(key)] = RotatedKey(outcome=outcome, expires=expires, is_masked=is_masked)
     for device, outcome in read_disk_outcomes(result.get("disks"), check_mode).items():
@@ -68,27 +67,6 @@ def read_disk_outcomes(rows: object, check_mode: bool) -> dict[str, str]:
             outcome = "due" if check_mode else "rotated"
         outcomes[str(row.get("key"))] = outcome
     return outcomes
-
-
-def _list_in_progress(result: Mapping[str, Any]) -> list[object]:
-    """Return the keys with work, if the result is not the host's last."""
-    try:
-        if not result["progress"]["requests"]["resumes"]:
-            return []
-        return [row["key"] for row in result["results"] if row["state"] != "current"]
-    except KeyError, TypeError:  # the last result has no progress
-        return []
-
-
-def _list_unnotified(result: Mapping[str, Any]) -> list[object]:
-    """Return the keys whose services the role has yet to bring up to date, if the result is not the host's last."""
-    try:
-        progress = result["progress"]
-        if not progress["requests"]["resumes"]:
-            return []
-        return [*progress["requests"].get("served", ()), *progress.get("outdated", ())]
-    except KeyError, TypeError:  # the last result has no progress
-        return []
 
 
 def _read_outcome(row: object, check_mode: bool) -> str:

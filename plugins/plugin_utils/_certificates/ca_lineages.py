@@ -23,7 +23,6 @@ from .._ansible import run_notes
 from .._state.ledger.certificate_chains import MAX_IDENTIFIER_DIGITS
 
 _MAX_LENGTH = 16
-_CHANGES_TOPIC = "CAs to change"
 _RENEWALS_TOPIC = "expired CAs to renew"
 
 
@@ -108,16 +107,6 @@ def list_keys(ca: str) -> set[str]:
         _number, lineage, _subject = json.loads(note)
         identifiers.update(lineage[:1])
     return identifiers
-
-
-def announce_coming_change() -> None:
-    """Note that this run is going to renew or replace a CA."""
-    run_notes.add(_CHANGES_TOPIC, "any")
-
-
-def is_change_coming() -> bool:
-    """Return whether a host has noted that, so that a certificate from before may already be a former CA's."""
-    return bool(run_notes.read(_CHANGES_TOPIC))
 
 
 def announce_overdue_renewal(ca: str) -> None:

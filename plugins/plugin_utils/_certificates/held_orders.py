@@ -24,7 +24,7 @@ from ...module_utils._base.messages import Message
 from ...module_utils._base.remedies import offer
 from ...module_utils._lifecycle.certification import held_requests
 from ...module_utils._lifecycle.certification.held_requests import DENIED, PENDING
-from ...module_utils._protocol.key_certificate import HeldNote, HeldRow
+from ...module_utils._protocol.key_certificate import HeldNote, HeldRow, Row
 from .._state.ledger.entries.open_requests import Finding
 from . import due_dates
 from .certificate_plans import CertificatePlan
@@ -195,3 +195,17 @@ def _is_urgent(plan: CertificatePlan) -> bool:
         return True
     ahead = datetime.timedelta(days=plan.item["renew_days"]) or due_dates.DEFAULT_AHEAD
     return due_dates.compute_overdue_time(*current.validity, ahead) <= times.now()
+
+
+def find_urgency(row: Row, has_services: bool) -> IssuerRefused | None:
+    """Return the failure of a key in a row of key_certificate that cannot wait for the CA's approval, or None."""
+    held = row["held"]
+    if row["error"] or not (held and is_pending(held) and held["urgent"]):
+        return None
+    if row["not_after"]:
+        error = explain_urgency(held, f"the present certificate cannot serve until then ({row['problem']})")
+    elif has_services:
+        error = explain_urgency(held, "its services have no certificate")
+    else:
+        return None
+    return IssuerRefused(f"No certificate for {row['key']}: {error.cause}", error.remedy)

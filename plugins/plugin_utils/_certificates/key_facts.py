@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The inputs of a key's plan (key_plans.py): its options, the facts of host and vault, and the run's criteria."""
+"""The inputs of a key's plan (issuance_steps.py): its options, the facts of host and vault, and the run's criteria."""
 
 from __future__ import annotations
 
@@ -42,8 +42,6 @@ class KeyOptions:
         is_selected: Whether ``keyops_rotate_only`` names the key.
         is_unarchivable: Whether a successor would need an archive, and there is no recovery group.
         is_archived: Whether the key is to be archived, and there is a recovery group.
-        replaces_lost: Whether the item has ``lost: replace``.
-        is_always_regenerated: Whether the item has ``regenerate: always``.
     """
 
     key: str
@@ -61,8 +59,6 @@ class KeyOptions:
     is_selected: bool = False
     is_unarchivable: bool = False
     is_archived: bool = False
-    replaces_lost: bool = False
-    is_always_regenerated: bool = False
 
 
 @dataclass(frozen=True)
@@ -214,11 +210,6 @@ class HostFacts:
         can_renew_despite_obstacle: The obstacle does not keep this key from getting a new certificate.
         loss_refusal: The refusal of a successor that would be less usable than this key.
         has_fixed_name: The obstacle is permanent: the store can give no other key this location.
-        is_staged: A new key waits in ``rotation_dir`` for its first certificate.
-        has_receipt: The host has a receipt for an archive of the key.
-        has_other_protection: The key file lacks the declared permissions or passphrase.
-        request_difference: How the certificate differs from the item; empty if it does not, or was not compared.
-        has_outdated_services: A copy of the certificate is out of date, or a service has not loaded the files.
     """
 
     key_id: str | None
@@ -239,11 +230,6 @@ class HostFacts:
     supplied: SuppliedCertificate | None = None
     #: The key is itself an old one, because its store uses a key that the collection cannot read.
     is_predecessor: bool = False
-    is_staged: bool = False
-    has_receipt: bool = False
-    has_other_protection: bool = False
-    request_difference: str = ""
-    has_outdated_services: bool = False
 
 
 @dataclass(frozen=True)
@@ -262,8 +248,6 @@ class VaultFacts:
         former_hosts: The other hosts that did so, and have replaced it.
         unknown_hosts: The hosts that have or had the key, and are neither in the inventory nor retired.
         token_refusal: Why a key on a token may not be replaced (token_removal.py); set only if it otherwise would be.
-        has_record: The key is archived.
-        was_banned: The key has vanished, and both the vault and any remaining certificate show that it is banned.
     """
 
     generated: datetime.datetime | None = None
@@ -276,8 +260,6 @@ class VaultFacts:
     former_hosts: tuple[str, ...] = ()
     unknown_hosts: tuple[str, ...] = ()
     token_refusal: KeyopsError | None = None
-    has_record: bool = False
-    was_banned: bool = False
     archive_defect: ArchiveDefect | None = None
 
 

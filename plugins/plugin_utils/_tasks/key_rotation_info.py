@@ -5,42 +5,34 @@
 """The controller side of key_rotation_info: report which keys are due for rotation, and why.
 
 Read: the host describes its keys with their successors, predecessors and certificates; the vault supplies the age of
-each key, and an ACME server the time to renew a certificate. Decide: see key_plans.py. Nothing is written.
+each key, and an ACME server the time to renew a certificate. Decide: see issuance_steps.py. Nothing is written.
 
 applied_keys plans with the same functions.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from ...module_utils._base import messages, remedies
-from ...module_utils._base.errors import KeyopsError
-from ...module_utils._base.formats import age_locations, times
-from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._base.formats import times
 from ...module_utils._protocol import key_rotation_info as protocol
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._protocol.key_rotation import INSPECT, InspectionReply, InspectionRow
+from ...module_utils._protocol.key_rotation import INSPECT
 from .._ansible.controller_task import ControllerTask
-from .._ansible.host_reply import HostReply
-from .._ansible.managed_host import Placement
 from .._certificates import due_dates
 from .._certificates.key_facts import Criteria
-from .._custody.archive import lost_keys, short_ids
-from .._lifecycle.rotation import kept_predecessors, planned_keys, rotation_rows
-from .._lifecycle.rotation.planned_keys import InspectedKey, PlannedKey
-from .._state.ledger import differences, known_keys, location_notes, standing
-from .._state.ledger.commands import format_command
+from .._custody.archive import short_ids
+from .._lifecycle.rotation import kept_predecessors, planned_keys, rotation_rows, vault_findings
+from .._lifecycle.rotation.planned_keys import InspectedKey
+from .._state.ledger import standing
 from .._state.vault.contract import Vault
-from .._state.vault.open import EmptyVault, explain_missing
 
 if TYPE_CHECKING:
     from .._policy.policy_rules import Policy
 
 
 _Task = ControllerTask[protocol.CriteriaOptions, Vault | None]
-_InspectionReply = HostReply[InspectionReply, InspectionRow]
 
 
 def run(task: ControllerTask[protocol.Options, Vault | None]) -> TaskResult:
@@ -50,7 +42,7 @@ def run(task: ControllerTask[protocol.Options, Vault | None]) -> TaskResult:
     items = task.params["keys"]
     reply = task.call(INSPECT, None)
     rows = rotation_rows.check_inspection_rows(items, task.policy, reply)
-    require_vault(task, rows)
+    vault_findings.require_vault(task, rows)
 
     advice = planned_keys.ask_acme_servers(items, rows, criteria.now)
     inspected = []
@@ -81,79 +73,15 @@ def run(task: ControllerTask[protocol.Options, Vault | None]) -> TaskResult:
     )
 
     result = {**reply.raw, "changed": False, "results": [key.build_result_row() for key in planned]}
-    loss = explain_lost(task, find_lost(task, reply, planned))
+    loss = vault_findings.explain_lost(task, vault_findings.find_lost(task, reply, planned))
     result["lost"] = str(loss) if loss else None
     offered = [key.reported_remedy for key in planned]
     if loss:
         offered.append(loss.remedy)
     if steps := remedies.list_steps(offered):
         result["remedies"] = steps
-    result["key_ids"] = find_known_key_ids(task, reply, sorted(criteria.key_ids))
+    result["key_ids"] = vault_findings.find_known_key_ids(task, reply, sorted(criteria.key_ids))
     return result
-
-
-def require_vault(task: _Task, rows: Iterable[InspectionRow]) -> None:
-    """Raise VaultUnavailable if the vault does not exist, although it should: its path is then mistyped.
-
-    It may be missing only if all keys are unarchived and from other programs.
-    """
-    if isinstance(task.vault, EmptyVault) and not all(row["foreign"] and not row["archived"] for row in rows):
-        raise explain_missing(task.vault.address.partition(" ")[2], format_command(task.inventory, "vault"))
-
-
-def find_known_key_ids(task: _Task, reply: _InspectionReply, key_ids: Sequence[str]) -> dict[str, bool]:
-    """Return, for each of ``key_ids``, whether the host's validated reply or the vault mentions that key.
-
-    A key that a rotation has already replaced counts too, so that the command to rotate it can be repeated.
-    """
-    known_ids = set()
-    for row in reply.results:
-        known_ids.add(row["key_id"])
-        known_ids.update(old["key_id"] for old in row["old"])
-    replaced_ids = reply.relay.get("replaced") if isinstance(reply.relay, dict) else None
-    if isinstance(replaced_ids, list):
-        known_ids.update(str(key_id) for key_id in replaced_ids)
-
-    for length in {len(key_id) for key_id in key_ids}:  # an ID that the vault lacks may be short
-        known_ids |= {key_id[:length] for key_id in known_ids if key_id}
-
-    unknown_ids = [key_id for key_id in key_ids if key_id not in known_ids]
-    if unknown_ids and task.vault is not None:
-        known_ids |= known_keys.find_archived_or_registered(task.vault, unknown_ids)
-    return {key_id: key_id in known_ids for key_id in key_ids}
-
-
-def find_lost(task: _Task, reply: _InspectionReply, planned: Sequence[PlannedKey]) -> dict[str, str]:
-    """Return, by key location, the IDs of the archived keys that are missing from the host."""
-    missing = [key.key for key in planned if key.row["key_id"] is None and not key.inspected.is_delivered]
-    receipted = lost_keys.read_expected_by_receipts(reply)
-    lost = {location: key_id for location, key_id in receipted.items() if location in missing}
-    if missing and task.vault is not None:
-        declared = [key.key for key in planned]
-        expected = lost_keys.find_expected_keys(task.describe_host(), missing, Placement(other_locations=declared))
-        lost.update(expected.in_task)
-    for key in planned:
-        if KeyLocation.of_item(key.inspected.item).capabilities.holds_key_history:
-            lost.update(_find_lost_identities(task, key, receipted))
-    return differences.select_lost(task.vault, lost)
-
-
-def _find_lost_identities(task: _Task, key: PlannedKey, receipted: dict[str, str]) -> dict[str, str]:
-    """Return, by location, the IDs of the archived identities that an age identity file lacks."""
-    expected = dict(receipted)
-    if task.vault is not None:
-        expected.update(lost_keys.find_expected_keys(task.describe_host(), [key.key]).in_task)
-    identities = age_locations.select(expected, [location_notes.normalize(key.key)])
-    present = {old["key_id"] for old in key.row["old"]} | {key.row["key_id"]}
-    return {location: key_id for location, key_id in identities.items() if key_id not in present}
-
-
-def explain_lost(task: _Task, lost: dict[str, str]) -> KeyopsError | None:
-    """Return the error that names the lost keys and the command to recover them, or None if there is none."""
-    if not lost:
-        return None
-    error = lost_keys.explain_loss(task.vault, task.host, task.inventory, lost)
-    return lost_keys.prepend_advice(lost_keys.advise_merge(task.vault), error)
 
 
 def read_criteria(task: _Task) -> Criteria:

@@ -41,6 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.failures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive.vault_guard import VaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.loop import history
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.rotation import actions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._messages.catalogue import entries
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._messages.catalogue.entry import Kind
@@ -192,7 +193,7 @@ class Machine:
         if module == "applied_keys" and actions.SCOPES[params["scope"]].keeps_up:
             may_create_vault = True
         elif module == "applied_keys" and params["previous"]:
-            may_create_vault = params["previous"]["progress"]["requests"]["creates_vault"]
+            may_create_vault = history.History(history.load(params["previous"])).read(history.HOST).get("needs_vault")
         accepts_missing_vault = module in ("key_rotation_info", "key_services", "applied_keys")
         inventory = ("/srv/our fleet/inventory.yml",)
 

@@ -4,7 +4,7 @@
 
 """Run the modules of the roles rotate and services in this process, with a model of a service manager between them.
 
-The roles only do what the modules' results ask for, and so does this file. test_one_pass.py runs the real roles.
+The waits are the routine's own, with the errands answered at once. test_one_pass.py runs the real roles.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from types import SimpleNamespace
 from unittest import mock
 
 from plays import story
@@ -19,10 +20,13 @@ from plays import story
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.modules.key_services import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.loop import history, results, table
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.loop.history import HOST, Step
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.provisioning import service_reloads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.routines import declared_csrs
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.rotation.actions import SCOPES
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.routines.run import Ticket
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.routines.waits import Waits
 
 #: A run that needs more rounds does not end.
 _MAX_ROUNDS = 40
@@ -93,21 +97,35 @@ class Roles:
         if self.notify:
             options.setdefault("notify_tasks", self._write_task_file())
 
-        previous: dict = {}
-        for _round in range(_MAX_ROUNDS):
-            result = self._run("rotate", "progress", check_mode, keys=keys, previous=previous, **options)
-            requests = result.get("progress", {}).get("requests")
-            if requests is None:
-                return result
+        options = {"scope": "rotate", "keys": keys, "recovery_groups": [], **options}
+        events = history.History()
+        run = SimpleNamespace(
+            play=SimpleNamespace(check_mode=check_mode),
+            send=self._run_issuer_tasks,
+            wait=lambda: None,
+            wait_for_round=lambda: None,
+            call=lambda call, given, duty: call.read(self._run(call.module, "certified", check_mode, **given)),
+        )
+        waits = Waits(run, options, declarations.read(keys), events)
 
-            if self.certify and requests["waiting"]:
-                self._obtain_certificates(keys, requests["waiting"], options)
-            served = [item for item in keys if item["key"] in requests["served"]]
-            served_options = key_options(served, "key_services", options.get("issuer"), True)
-            notification = self._update_services(served_options, requests["announced"], check_mode)
-            if not requests["resumes"]:
-                return result
-            previous = {"progress": result["progress"], "certify_problems": {}, "notification": notification}
+        def notify(served: list[str], announced: list[str], _records_loaded: bool) -> dict:
+            items = key_options(
+                [item for item in keys if item["key"] in served], "key_services", options.get("issuer"), True
+            )
+            return self._update_services(items, announced, check_mode)
+
+        waits.services.notify = notify
+        diff = []
+        for _round in range(_MAX_ROUNDS):
+            if not events.events or any(map(events.is_open, events.list_keys())) or not events.of(HOST, Step.ENROL):
+                result = self._run("applied_keys", "", check_mode, previous=history.dump(events.events), **options)
+                events.add(history.load(result["_events"]))
+                diff += result["diff"]
+            moves = table.choose(events)
+            if not moves:
+                values, failure = results.fold(events, SCOPES["rotate"])
+                return {**values, "changed": self.changed, "diff": diff, **(failure.build_result() if failure else {})}
+            events.add(waits.take(moves, is_last=False))
         raise AssertionError("the rotation does not end")
 
     def serve(self, keys: list[dict], issuer: dict | None = None) -> dict:
@@ -115,15 +133,10 @@ class Roles:
         self._reset()
         return self._update_services(key_options(keys, "key_services", issuer, bool(self.notify)), [], False)
 
-    def _obtain_certificates(self, keys: list[dict], rows: list[dict], options: dict) -> None:
-        """Have ``certify`` answer the CSRs that wait, then install the certificates and add them to the records."""
-        for row in rows:
-            self.certify(row["path"], row["issued_path"])
-        declared = declarations.read(keys)
-        certified = declarations.read([csr.item for csr in declared_csrs.describe(declared, rows)])
-        (group,) = issuers.group_by_issuer(certified, options["issuer"])
-        records = declared_csrs.describe_records(options, declared, certified)
-        self.host.run("applied_keys", certify=group["certificates"], **records)
+    def _run_issuer_tasks(self, errand: object) -> Ticket:
+        paths = errand.variables["keyops_to_certify"]
+        self.certify(paths["request"], paths["certificate"])
+        return Ticket(errand)
 
     def _reset(self) -> None:
         self.warnings = []

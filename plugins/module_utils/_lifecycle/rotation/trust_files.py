@@ -269,8 +269,7 @@ class _Update:
         """Report the entries that stay although no CA reports them, unless the controller does."""
         for entry in plan.content.list_kept(needed):
             if entry.key_id in self._request["namesakes"]:
-                if self._request["is_last"]:
-                    messages.report(_explain_namesake(plan.file.path, entry))
+                messages.report(_explain_namesake(plan.file.path, entry))
             elif entry.ca_id not in self._request["explained"]:
                 messages.report(_explain_kept(plan.file.path, entry))
 
@@ -328,8 +327,7 @@ class _Update:
                 self._fail(plan.file, error.build_row())
             elif crl_sets.is_overdue(crl) and entry.text not in of_former_keys:
                 problems.append(_explain_overdue(plan.file.path, entry, crl, is_former))
-        if self._request["is_last"]:
-            messages.report(*problems)
+        messages.report(*problems)
         for key in plan.file.keys:
             self._rows[key.item["key"]]["crls"] = dates
 

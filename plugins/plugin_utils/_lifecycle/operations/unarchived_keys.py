@@ -9,7 +9,7 @@ A key is lost if the vault last saw it at its location, no run has removed or de
 - It is a CA's. Nothing can recover it, but it may return, and a new key would start another CA.
 - Its item has no ``certificate``. Only the vault shows that it has existed, and its users know the key itself.
 
-Any other key is lost if its certificate or CSR remains (rotation/key_plans.py). If those are gone too, the host was
+Any other key is lost if its certificate or CSR remains (issuance_steps.py). If those are gone too, the host was
 reinstalled, and the key is generated again; on a token, with a warning.
 """
 

@@ -5,7 +5,7 @@
 """Certify the items with ``purpose: ca`` before the keys that they certify.
 
 A root signs itself in each host's first task. A CSR for a CA that may not exist by then waits for later tasks, which
-the routine runs in rounds: first for the roots' CSRs, then for those of each level of intermediates.
+the routine runs by level: first for the intermediates, from the roots down, and then for all other keys.
 
 A CSR for a CA on a host or a token always waits. One for a CA in the controller's files waits only while that CA has no
 certificate, so an existing CA costs no further task.
@@ -22,7 +22,7 @@ from typing import Any, TypedDict
 
 from ....module_utils._base.errors import FileMissing
 from ....module_utils._protocol.common import ErrorRow
-from ....module_utils._protocol.key_certificate import KeyItem, Row, WaitingRow
+from ....module_utils._protocol.key_certificate import KeyItem, Row
 from ..._ansible import controller_paths, declared_cas
 from ..._ansible.declared_cas import DeclaredCas
 
@@ -89,14 +89,6 @@ def _find_missing_ca(issuer: object, cas: DeclaredCas, playbook_dir: str) -> _Mi
         return None
     ca = cas.find(address)
     return None if ca is None else _MissingCa(ca.host, settings, cas.find_obstacle(address))
-
-
-def assign_rounds(waiting: Sequence[WaitingRow], items: Sequence[KeyItem], cas: DeclaredCas) -> None:
-    """Give each waiting CSR its ``round``: the number of CAs to certify before it."""
-    issuers = {item["key"]: item["issuer"] for item in items}
-    for row in waiting:
-        address = declared_cas.read_address(issuers.get(row.get("declared_key", row["key"])))
-        row["round"] = sum(not ca.is_root for ca in cas.list_chain(address))
 
 
 def list_unchecked_cas(rows: Sequence[Row], items: Sequence[KeyItem], cas: DeclaredCas) -> list[UncheckedCa]:

@@ -16,7 +16,6 @@ Only the host knows which keys are missing. It checks that in the first call, an
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import replace
 from typing import Any
 
 from ....module_utils._base import messages, remedies
@@ -28,7 +27,6 @@ from ....module_utils._protocol.applied_keys import ItemsByModule, NewKeyCheck
 from ....module_utils._protocol.common import ErrorRow
 from ....module_utils._protocol.key_certificate import KeyItem
 from ..._ansible.failures import Failure
-from ..._ansible.outcomes import Outcome
 from ..._certificates import issuers
 from ..._certificates.issuer_kinds import registry
 from ..._certificates.issuer_kinds.issuer import CheckContext, SubjectKey
@@ -219,9 +217,9 @@ def _stage_item(item: Mapping[str, Any], staged_path: str | None) -> Mapping[str
 def explain_moved_keys(outcome: PassOutcome, staged_paths: Collection[str]) -> None:
     """Reword the failure for each staged key that csr did not find. The pass has just generated it."""
     for staged_path, error in outcome.errors.items():
-        if staged_path in staged_paths and error["class"] == KeyNotFound.__name__ and outcome.requested:
+        if staged_path in staged_paths and error["class"] == KeyNotFound.__name__:
             moved = KeyNotFound(f"{staged_path}: another process has moved it meanwhile", offer("run again", "repeat"))
-            outcome.requested = _reword(outcome.requested, error, moved.build_row())
+            outcome.errors[staged_path] = moved.build_row()
 
 
 def find_outdated_keys(errors: Mapping[str, ErrorRow], staged_paths: Collection[str]) -> dict[str, ErrorRow]:
@@ -240,22 +238,13 @@ def find_outdated_keys(errors: Mapping[str, ErrorRow], staged_paths: Collection[
 
 def explain_outdated_keys(outcome: PassOutcome, staged_paths: Collection[str]) -> None:
     """Reword the failure for each staged key that differs from its item."""
-    for path, error in find_outdated_keys(outcome.errors, staged_paths).items():
-        outcome.generated = _reword(outcome.generated, outcome.errors[path], error)
-
-
-def _reword[OutcomeT: Outcome[Any]](outcome: OutcomeT, old: ErrorRow, new: ErrorRow) -> OutcomeT:
-    """Return an outcome in whose failure one key's error is replaced."""
-    if outcome.failure is None:
-        return outcome
-    message = outcome.failure.message.replace(old["message"], new["message"])
-    steps = [step for step in outcome.failure.remedies if step not in old.get("remedies", ())]
-    return replace(outcome, failure=replace(outcome.failure, message=message, remedies=[*steps, *new["remedies"]]))
+    outcome.errors.update(find_outdated_keys(outcome.errors, staged_paths))
 
 
 def report_final_paths(outcome: PassOutcome, staged_paths: Mapping[str, str]) -> None:
     """Make the rows name each staged key by its final path. A waiting CSR keeps both paths."""
     final_paths: dict[str | None, str] = {staged_path: key for key, staged_path in staged_paths.items()}
+    outcome.errors = {final_paths.get(path, path): error for path, error in outcome.errors.items()}
     for waiting in outcome.waiting:
         waiting["declared_key"] = str(final_paths.get(waiting["key"], waiting["key"]))
     for operation in outcome.list_all():

@@ -34,6 +34,7 @@ class Provisioning:
 
     Attributes:
         mistakes: By location, a mistake outside a key's item because of which the key must not be generated.
+        is_checked: The caller has made these checks, as for successors, so the pass runs as it is.
     """
 
     host: ManagedHost
@@ -41,6 +42,7 @@ class Provisioning:
     items: ItemsByModule = field(repr=False)
     settings: PassSettings
     mistakes: Mapping[str, ErrorRow] = field(default_factory=dict)
+    is_checked: bool = False
 
     @property
     def unstaged_keys(self) -> list[str]:
@@ -63,14 +65,18 @@ class Provisioned:
 
     Attributes:
         staged: The keys that remain staged.
+        published: The staged keys that were moved to their paths.
     """
 
     outcome: PassOutcome
     staged: Sequence[str] = ()
+    published: Sequence[str] = ()
 
 
 def provision(job: Provisioning) -> Provisioned:
     """Run the pass for all keys that may proceed. Its first call also fetches their certificates."""
+    if job.is_checked:
+        return Provisioned(job.start_pass({}).run())
     host = job.host
     items = job.items
     mistakes = item_mistakes.merge(item_mistakes.find(items, host.policy), job.mistakes)
@@ -183,7 +189,9 @@ def _provision_around(
         _publish(job.connection, outcome, final_paths)
     first_certificates.report_final_paths(outcome, to_stage)
     unfinished = [key for key, staged_path in to_stage.items() if staged_path not in final_paths]
-    return replace(provisioned, staged=unfinished)
+    return replace(
+        provisioned, staged=unfinished, published=[key for key in final_paths.values() if key not in outcome.errors]
+    )
 
 
 def _list_certified(outcome: PassOutcome) -> set[str | None]:
@@ -196,6 +204,8 @@ def _publish(connection: BatchConnection, outcome: PassOutcome, final_paths: Map
     """Move completed files from their staged paths into service, and add that to the outcome."""
     published: Outcome[None] = Outcome.attempt(lambda: connection.publish(final_paths))
     outcome.further.append(replace(published, changed=published.failure is None))
+    if published.failure:
+        outcome.errors.update(dict.fromkeys(final_paths, published.failure.build_row()))
     if outcome.certified and published.failure is None:
         installed = {final_paths.get(key, key): text for key, text in outcome.certified.installed.items()}
         outcome.certified = replace(outcome.certified, installed=installed)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, TypedDict
+from typing import Any
 
 from ....module_utils._base.errors import KeyLost
 from ....module_utils._protocol import csr, key_archive, key_certificate, private_key
@@ -18,7 +18,6 @@ from ..._ansible.outcomes import Outcome
 from ..._custody.archive.archive_results import Archived
 from ..operations.certification import Certified
 from ..operations.isolation import Isolated
-from .ca_order import UncheckedCa
 
 
 class GeneratedValues(FailureValues, total=False):
@@ -45,26 +44,6 @@ class CertifiedValues(FailureValues, total=False):
 
     results: list[key_certificate.Row]
     waiting: list[key_certificate.WaitingRow]
-
-
-class UpkeepValues(TypedDict, total=False):
-    """The return values for the upkeep. Each is omitted if the task has not come that far, or it is empty."""
-
-    generated: GeneratedValues
-    archived: ArchivedValues
-    requested: RequestedValues
-    certified: CertifiedValues
-    failed_keys: list[str]
-    key_errors: dict[str, ErrorRow]
-    unchecked_cas: list[UncheckedCa]
-    staged: list[str]
-    services_outdated: bool
-    changed_keys: list[str]
-    #: The keys in whose existing archive records nothing but the certificates has changed.
-    _only_new_certificates: list[str]
-    #: The keys that had no key or no certificate.
-    _first_keys: list[str]
-    _upkeep_failure: FailureValues
 
 
 @dataclass
@@ -156,7 +135,7 @@ def build_result(outcome: PassOutcome) -> TaskResult:
     failure = Failure.join(_select_failures(outcomes))
     if failure:
         result.update(failure.build_result())
-        result.update(UpkeepValues(failed_keys=sorted(outcome.errors), key_errors=outcome.errors))
+        result["failed_keys"] = sorted(outcome.errors)
     return result
 
 

@@ -35,7 +35,7 @@ from ....module_utils._protocol.common import Presealing, RecoveryGroupOptions
 from ..._ansible.failures import Failure
 from ..._ansible.host_reply import HostReply
 from ..._ansible.managed_host import ManagedHost, Placement
-from ..._ansible.outcomes import ErrorClasses, Outcome
+from ..._ansible.outcomes import Outcome
 from ..._certificates.current_certificates import PredictedKey
 from ..._certificates.key_facts import Criteria
 from ..._custody.archive import layered_archives, lost_keys, vault_guard
@@ -74,7 +74,6 @@ class PassSettings:
 
     Attributes:
         ca_obstacles, criteria: See ``Certification``.
-        fatal_at_first: The errors that are fatal in step 1.
         may_declare: A test of what the inventory may declare, if the pass may generate a root.
         adopts_keys: Whether step 1 accepts another program's key file on the evidence that step 2 accepts.
         unarchivable: By location, the refusal to generate each decryption key that lacks an item for step 2.
@@ -87,7 +86,6 @@ class PassSettings:
     archiving: key_archive.ArchiveSettings = field(repr=False)
     placement: Placement
     ca_obstacles: Mapping[str, FileMissing] = field(default_factory=dict)
-    fatal_at_first: ErrorClasses = HOST_WIDE
     may_declare: MayDeclare | None = field(default=None, repr=False)
     adopts_keys: bool = False
     unarchivable: Mapping[str, Refusal] = field(default_factory=dict)
@@ -143,7 +141,7 @@ class ProvisioningPass:
     def run_generation(self) -> Isolated[Outcome[private_key.Row]]:
         """Run only step 1."""
         self._inspections.detach()
-        return self._generate({}, HOST_WIDE)
+        return self._generate({})
 
     def _build_facts_request(self) -> key_archive.FactsRequest:
         host = self._host
@@ -188,13 +186,12 @@ class ProvisioningPass:
 
     def _generate_archivable(self) -> Isolated[Outcome[private_key.Row]]:
         """Run step 1 without generating a key that step 2 would refuse. Only its first call can show a wrong vault."""
-        fatal = self._settings.fatal_at_first
         try:
             with vault_guard.interrupt_for_other_vault(self._host.vault):
-                return self._generate(self._find_refusals(), fatal)
+                return self._generate(self._find_refusals())
         except vault_guard.OtherVaultFound as found:
             messages.report(found.message)  # the interrupted call may have been a prediction, which holds messages
-        return self._generate(self._find_refusals(), fatal)
+        return self._generate(self._find_refusals())
 
     def _find_refusals(self) -> dict[str, KeyopsError]:
         """Return, by location, why no key may be generated there, such as that step 2 would refuse it."""
@@ -264,7 +261,8 @@ class ProvisioningPass:
             failed = replace(archived, changed=True, failure=sent.failure, further_values=sent.further_values)
             self._outcome.archived = self._outcome.accept(Isolated(failed, is_fatal=True))
 
-    def _generate(self, refusals: Mapping[str, KeyopsError], fatal: ErrorClasses) -> Isolated[Outcome[private_key.Row]]:
+    def _generate(self, refusals: Mapping[str, KeyopsError]) -> Isolated[Outcome[private_key.Row]]:
+        fatal = HOST_WIDE
         if 0 < len(self._list_keys_to_split()) < len(self._items["private_key"]):  # the others need one library less
             fatal = tuple(error_class for error_class in fatal if error_class is not MissingLibrary)
 

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The actions of a key's plan (key_plans.py), and the sets of them that the playbooks allow."""
+"""The plan of a key's issuance (issuance_steps.py), and what each playbook allows."""
 
 from __future__ import annotations
 
@@ -13,19 +13,6 @@ from dataclasses import dataclass, replace
 from ....module_utils._base.errors import KeyopsError
 from ....module_utils._base.messages import Message
 from ..._certificates.due_reasons import Check, Reason
-
-
-class UpkeepStep(enum.Enum):
-    """What makes a key match its item without a renewal, in this order. The values complete "The key is to be ..."."""
-
-    REMOVE = "removed"
-    GENERATE = "generated"
-    REPORT_LOSS = "reported as lost"
-    REGENERATE = "replaced, if its option regenerate says so"
-    PROTECT = "given the permissions of its item"
-    ARCHIVE = "archived"
-    REQUEST = "given a certificate"
-    SERVE = "announced to its services"
 
 
 class NextStep(enum.Enum):
@@ -40,55 +27,30 @@ class NextStep(enum.Enum):
 
 
 REPLACING_STEPS = (NextStep.DISCARD, NextStep.PREPARE, NextStep.SWITCH)
-BUSY_STEPS = tuple(step for step in NextStep if step is not NextStep.NONE)
-
-Action = UpkeepStep | NextStep
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class Scope:
-    """The actions that a run allows. What it leaves out becomes its advice.
+    """What a run allows. What it leaves out becomes its advice.
 
     Attributes:
+        keeps_up: It generates keys, and corrects those that differ from their items.
+        renews: It renews and replaces what is due, and with that looks after CRLs, old keys and disk keys.
+        regenerates: The option ``regenerate`` may replace a key without a rotation.
         has_partial_lists: Several roles may each pass their own items, so a key without one may be another call's.
     """
 
-    allowed: frozenset[Action]
+    keeps_up: bool
+    renews: bool
+    regenerates: bool = False
     has_partial_lists: bool = False
 
-    def allows(self, action: Action) -> bool:
-        """Return whether the run may take this action."""
-        return action in self.allowed
 
-    @property
-    def keeps_up(self) -> bool:
-        """Whether it generates keys, and corrects those that differ from their items."""
-        return self.allows(UpkeepStep.GENERATE)
-
-    @property
-    def renews(self) -> bool:
-        """Whether it renews and replaces what is due, and with that looks after CRLs, old keys and disk keys."""
-        return self.allows(NextStep.CERTIFY)
-
-
-#: This is also what remains of APPLY once the upkeep is done.
-ROTATE = Scope(frozenset([*BUSY_STEPS, UpkeepStep.SERVE]))
-PROVISION = Scope(frozenset(UpkeepStep))
-#: No operator needs to watch: a key is replaced only by a rotation.
-APPLY = Scope((ROTATE.allowed | PROVISION.allowed) - {UpkeepStep.REGENERATE}, has_partial_lists=True)
-SCOPES = {"apply": APPLY, "provision": PROVISION, "rotate": ROTATE}
-
-
-@dataclass(frozen=True)
-class Upkeep:
-    """One step of a key's upkeep.
-
-    Attributes:
-        finding: What is known to differ. Without one, the step's operation still makes its own, finer comparison.
-    """
-
-    step: UpkeepStep
-    finding: str = ""
+SCOPES = {
+    "apply": Scope(keeps_up=True, renews=True, has_partial_lists=True),
+    "provision": Scope(keeps_up=True, renews=False, regenerates=True),
+    "rotate": Scope(keeps_up=False, renews=True),
+}
 
 
 @dataclass(frozen=True)
@@ -105,9 +67,6 @@ class KeyPlan:
         renewable_reasons: Those of the reasons that the run could end with a new certificate for the key in use.
         messages: What the run that executes the plan reports.
         withheld: Why a key that was to be replaced only gets a new certificate. That fails the run at its end.
-        upkeep: What is done before ``step``.
-        left_out: The upkeep that has a finding, and that the run does not allow.
-        is_first: The upkeep gives the location its key, or the key its first certificate, or fails for that.
     """
 
     state: str
@@ -121,20 +80,11 @@ class KeyPlan:
     is_banned: bool = False
     renewable_reasons: tuple[Reason, ...] = ()
     withheld: Message | None = None
-    upkeep: tuple[Upkeep, ...] = ()
-    left_out: tuple[Upkeep, ...] = ()
-    is_first: bool = False
-
-    @property
-    def actions(self) -> tuple[Action, ...]:
-        """All that is done with the key."""
-        issuance = () if self.step is NextStep.NONE else (self.step,)
-        return (*(upkeep.step for upkeep in self.upkeep), *issuance)
 
     @property
     def may_not_match_item(self) -> bool:
         """Whether the item may describe a successor instead of the key in use, as after a change of its algorithm."""
-        if self.is_first or self.state == "renew" or self.step is NextStep.CERTIFY:
+        if self.state == "renew" or self.step is NextStep.CERTIFY:
             return False
         return self.step is not NextStep.NONE or self.problem is not None
 
@@ -147,17 +97,6 @@ class KeyPlan:
     def is_optional(self) -> bool:
         """Whether the only reason for a new certificate is an edit of its issuer's settings."""
         return self.step is NextStep.CERTIFY and [reason.check for reason in self.reasons] == [Check.TERMS_CHANGED]
-
-    @property
-    def needs_order(self) -> bool:
-        """Whether a certificate must be ordered even if the key or its successor has a valid one."""
-        return self.step is NextStep.CERTIFY or self.renews_successor
-
-    def postpone_switch(self) -> KeyPlan:
-        """Return the plan for a key that must stay in use for now: at most its certificate is renewed."""
-        if self.step not in REPLACING_STEPS:
-            return self
-        return replace(self, step=NextStep.CERTIFY if self.renewable_reasons else NextStep.NONE)
 
     def renew_instead(self, refusal: Message) -> KeyPlan:
         """Return the plan for a key whose replacement is refused: only its due certificate is renewed."""

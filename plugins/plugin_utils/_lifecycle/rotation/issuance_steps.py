@@ -128,7 +128,8 @@ def _keep_foreign_certificate(plan: KeyPlan, options: KeyOptions, host: HostFact
         return plan.add_messages(objection)
     refusal = replace(objection, cause=f"{objection.cause}. It is not replaced, although {plan.describe_reasons()}")
     problem = (refusal if plan.reasons else objection).build_error(RotationRefused)
-    return replace(plan, state="due", step=NextStep.NONE, renews_successor=False, withheld=None, problem=problem)
+    kept = replace(plan, state="due", step=NextStep.NONE, renews_successor=False, withheld=None, problem=problem)
+    return replace(kept, renewable_reasons=())
 
 
 def _describe_unrecoverable(key: KeyFacts, reason: Reason) -> Message:
@@ -531,7 +532,8 @@ def _unless_obstructed(plan: KeyPlan, options: KeyOptions, host: HostFacts) -> K
     if plan.renewable_reasons and host.can_renew_despite_obstacle:
         cause = f"{options.key} is not replaced: {host.obstacle}"
         return plan.renew_instead(Message("obstructed-switch", cause, host.obstacle_remedy, place=options.key))
-    return replace(plan, step=NextStep.NONE, problem=RotationRefused(host.obstacle, host.obstacle_remedy))
+    problem = RotationRefused(host.obstacle, host.obstacle_remedy)
+    return replace(plan, step=NextStep.NONE, problem=problem, renewable_reasons=())
 
 
 def _offer_split(options: KeyOptions) -> Remedy:

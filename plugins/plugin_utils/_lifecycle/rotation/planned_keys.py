@@ -46,11 +46,9 @@ from ..._state.ledger.key_evidence import KeyEvidence
 from ..._state.vault.contract import Vault
 from ..removal import token_removal
 from . import (
-    actions,
     inherited_keys,
     issuance_steps,
     key_losses,
-    key_plans,
     key_records,
     old_ca_keys,
     predecessor_plans,
@@ -58,7 +56,7 @@ from . import (
     rotation_rows,
     switch_guard,
 )
-from .actions import KeyPlan, NextStep, Scope
+from .actions import KeyPlan, NextStep
 from .key_records import KeyRecords
 from .rotation_rows import CheckedRow
 
@@ -85,8 +83,6 @@ class InspectedKey:
         ca_subject: The present subject of that CA, or of one on the controller.
         foreign: How its certificate differs from its item, if the host has no note of an order for it.
         terms: Those of its issuer's settings that shape a certificate.
-        was_banned, request_difference, has_outdated_services: See ``VaultFacts`` and ``HostFacts``.
-        scope: What the run still allows.
     """
 
     item: KeyItem = field(repr=False)
@@ -103,10 +99,6 @@ class InspectedKey:
     ca_subject: ca_lineages.Subject | None = None
     foreign: ForeignCertificate | None = None
     terms: Mapping[str, str] = field(default_factory=dict)
-    was_banned: bool = False
-    request_difference: str = ""
-    has_outdated_services: bool = False
-    scope: Scope = actions.ROTATE
 
     @property
     def is_from_issuer(self) -> bool:
@@ -241,8 +233,9 @@ def plan_all(
     find_group_refusal: FindGroupRefusal = lambda _key: None,
     has_fixed_crl_url: Callable[[str], bool] = lambda _key: False,
     read_trusted_roots: Callable[[], object] = lambda: None,
+    renews: bool = True,
 ) -> list[PlannedKey]:
-    """Read the vault's facts about a host's keys, and plan each key."""
+    """Read the vault's facts about a host's keys, and plan each key. Unless the run ``renews``, seek no obstacles."""
     old_ids = [old["key_id"] for key in keys for old in key.row["old"]]
     old_ids += [key.row["old_key_id"] for key in keys if key.row["old_key_id"]]  # a token may have destroyed it
     records = key_records.read(vault, host, _list_sealed_keys(keys, criteria), old_ids)
@@ -258,6 +251,9 @@ def plan_all(
     keys, records = _add_inherited_times(keys, records, criteria, vault)
     keys = [replace(key, row=old_ca_keys.mark_predecessors(key.row, is_issuer)) for key in keys]
     planned = [_plan(key, records, None, criteria) for key in keys]
+    if not renews:
+        return planned
+
     records = _add_archive_defects(records, planned, criteria, vault)
     if records.archive_defects:
         planned = [_plan(key, records, None, criteria) for key in keys]
@@ -265,9 +261,6 @@ def plan_all(
     planned = [_avoid_shared_crl_url(key, records, criteria, has_fixed_crl_url) for key in planned]
     planned = [_avoid_stray_secret(key, records, criteria) for key in planned]
     planned = [_avoid_refused_groups(key, records, criteria, find_group_refusal) for key in planned]
-
-    if not any(key.scope.renews for key in keys):
-        return planned
 
     # Other hosts' notes are read only for the few keys whose plan depends on them.
     to_replace = {key.key: str(key.row["key_id"]) for key in planned if _is_to_be_replaced(key, criteria)}
@@ -433,7 +426,7 @@ def _add_archive_defects(
     """Return the records with the defects of the archived keys that stay in use, unless this run has generated them."""
     if vault is None:
         return records
-    examined = [key for key in planned if key.inspected.scope.renews and key.inspected.item["archive"]]
+    examined = [key for key in planned if key.inspected.item["archive"]]
     staying = {key.row["key_id"] for key in examined if key.plan.state in ("current", "renew")}
     key_ids = records.archived.intersection(staying) - criteria.fresh_key_ids
     return replace(records, archive_defects=archive_defects.find(vault, key_ids))
@@ -509,8 +502,6 @@ def _plan(
         is_successor_departed=next_key_id in records.departed_successors,
         is_successor_fresh=(key_id, next_key_id) in records.fresh_successors,
         token_refusal=token_refusal,
-        has_record=key_id in records.archived,
-        was_banned=key.was_banned,
         archive_defect=records.archive_defects.get(key_id),
     )
     sharers = sharers or key.sharers
@@ -518,7 +509,7 @@ def _plan(
         vault = replace(vault, using_hosts=sharers.using, former_hosts=sharers.replaced, unknown_hosts=sharers.unknown)
 
     host = _build_host_facts(key)
-    plan = key_plans.plan_key(key.options, host, vault, criteria, key.scope)
+    plan = issuance_steps.plan_issuance(key.options, host, vault, criteria)
     old = predecessor_plans.plan_predecessors(row, key.item, records, criteria)
     found = list(plan.messages)
     if sharers and sharers.unknown and plan.step is NextStep.PREPARE:  # it is banned or revoked
@@ -613,11 +604,6 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
         has_fixed_name=row["has_fixed_name"],
         supplied=supplied,
         is_predecessor=holds_key_history and any(old["key_id"] == row["key_id"] for old in row["old"]),
-        is_staged=row["is_staged"],
-        has_receipt=bool(row["archived"]),
-        has_other_protection=row["has_other_protection"],
-        request_difference=key.request_difference,
-        has_outdated_services=key.has_outdated_services,
     )
 
 

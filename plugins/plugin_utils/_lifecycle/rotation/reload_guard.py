@@ -11,29 +11,21 @@ is replaced anyway. Its notification then fails with the same remedy, and restor
 from __future__ import annotations
 
 import datetime
-import functools
 
-from ....module_utils._base.errors import RotationRefused
+from ....module_utils._base.errors import KeyopsError, RotationRefused
 from ....module_utils._base.formats import times
+from ....module_utils._protocol import key_services
 from ..._certificates import replacements
 from ..provisioning import unreloadable_units
-from .actions import NextStep
 from .planned_keys import PlannedKey
-from .rotation_state import RotationState
 
 
-def refuse_unreloadable(state: RotationState, query: unreloadable_units.Query) -> None:
-    """Stop the keys that are about to change, and whose ``reload`` names a running unit that cannot be reloaded."""
-    query_once = functools.cache(query)
-    for key in state.select(NextStep.CERTIFY, NextStep.PREPARE, NextStep.SWITCH):
-        item = state.items.served.get(key.key)
-        was_checked = key.key in state.prepared or state.progress.of(key.key).asked is not None
-        if item is None or was_checked or not _can_stay(key, state.criteria.now):
-            continue
-        units = unreloadable_units.select(item["reload"], item["restart"], query_once)
-        if units:
-            refusal = unreloadable_units.explain_refusal(key.key, units)
-            state.progress.fail(key.key, refusal.build_error(RotationRefused))
+def find_refusal(
+    key: PlannedKey, item: key_services.KeyItem, query: unreloadable_units.Query, now: datetime.datetime
+) -> KeyopsError | None:
+    """Return the refusal to change a key whose ``reload`` names a running unit that cannot be reloaded."""
+    units = unreloadable_units.select(item["reload"], item["restart"], query) if _can_stay(key, now) else []
+    return unreloadable_units.explain_refusal(key.key, units).build_error(RotationRefused) if units else None
 
 
 def _can_stay(key: PlannedKey, now: datetime.datetime) -> bool:

@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._lifecycle.key_access import removal_reasons
@@ -17,11 +17,14 @@ from ..._state.ledger.key_evidence import KeyEvidence
 from ..._state.vault.contract import Vault
 from ..removal import derived_removals
 from ..removal.derived_removals import DerivedRemoval
-from .rotation_state import RotationState
 
 
 def collect(
-    state: RotationState, items: Sequence[KeyItem], key_ids: Mapping[str, str], known: Iterable[RemovalEvidence]
+    vault: Vault | None,
+    stolen: Collection[str],
+    items: Sequence[KeyItem],
+    key_ids: Mapping[str, str],
+    known: Iterable[RemovalEvidence],
 ) -> dict[str, DerivedRemoval]:
     """Return, by location, the removal of each derived item's key, with its ban and its item's waiver.
 
@@ -29,7 +32,7 @@ def collect(
         key_ids: By location, the key that the rotation has inspected.
         known: The evidence that the caller has about these keys.
     """
-    bans = derived_removals.find_bans(state.host.vault, set(key_ids.values()), state.criteria.compromised)
+    bans = derived_removals.find_bans(vault, set(key_ids.values()), stolen)
     by_key: dict[str, list[RemovalEvidence]] = {}
     for found in (*bans, *known):
         by_key.setdefault(found.key_id, []).append(found)

@@ -6,7 +6,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+import contextlib
+from collections.abc import Mapping, Sequence
 from functools import cached_property
 from typing import Any, cast
 
@@ -18,7 +19,7 @@ from ....module_utils._pki.keys import pem
 from ....module_utils._pki.usage import ca_limits, csr_profiles
 from ....module_utils._protocol import csr, key_rotation, key_services, private_key
 from ....module_utils._protocol.applied_keys import Options
-from ....module_utils._protocol.common import GroupOption
+from ....module_utils._protocol.common import ErrorRow, GroupOption
 from ....module_utils._protocol.csr_content import LimitOptions
 from ....module_utils._protocol.key_archive import ArchiveSettings
 from ..._ansible import validation
@@ -34,7 +35,7 @@ from ..._items import declarations, refused_items, unknown_names
 from ..._items.declarations import Declaration
 from ..declaration import derived_items, module_items
 from ..declaration.module_items import ModuleLists
-from .actions import SCOPES, NextStep, UpkeepStep
+from .actions import SCOPES
 from .planned_keys import PlannedKey
 from .rotation_rows import CheckedRow
 
@@ -65,28 +66,29 @@ class RotationItems:
         served: By key reference, the items of key_services for those with services, copies or listeners.
         has_listeners: Whether notify tasks or a handler are told of every key.
         owned: The owners of the keys in ``rotated``.
+        mistakes: By key reference, why an item cannot be used.
+        upkeep_lists: The lists of a pass over the other selected items; empty in a run that corrects none.
     """
 
     def __init__(self, params: Options, declared: Sequence[Declaration], host: str) -> None:
-        """Validate the declared keys, and select those that the option ``only`` leaves.
-
-        Raises:
-            OptionError: An item is invalid.
-        """
+        """Validate the declared keys, and select those that the option ``only`` leaves."""
         self._params = params
         self._host = host
+        self._scope = SCOPES[params["scope"]]
         self.has_listeners = params["notify_tasks"] is not None or params["handlers"]
-        self.unmanaged = [item for item in declared if item.is_unmanaged]
-        self._convert(self.unmanaged, "private_key")  # only validates them
         self.declared = declarations.omit_unmanaged(declared)
         self.locations = [item.key for item in self.declared]
+
         keys = self.declared
         if params["only"]:
             selected = {spellings.choose(text, self.locations) for text in params["only"]}
             # An item without a key is kept to be refused, because later steps read the key of every item.
             keys = [item for item in keys if not item.has_key or item.key in selected]
-
         self.selected = keys
+        self.unmanaged = [item for item in declared if item.is_unmanaged]
+        self._convert(self.unmanaged, "private_key")  # only validates them
+        self.mistakes = refused_items.find(keys)
+
         rotated: list[key_rotation.KeyItem] = self._convert(keys, "key_rotation")
         served: list[key_services.KeyItem] = self._convert(keys, "key_services")
         self.rotated = {item["key"]: item for item in rotated}
@@ -98,21 +100,30 @@ class RotationItems:
             raise OptionError("keyops_keys: two items name the same key", offer("name it once", "correct"))
         self._considered = {item.key: item for item in keys if item.key in self.rotated}
         self.owned = declared_owners.read(host, self._considered.values(), params["key_owner"])
+        self.upkeep_lists = self._build_upkeep_lists()
+
+    def _build_upkeep_lists(self) -> ModuleLists:
+        """Return the lists of a pass over all selected items without mistakes, and add those that this shows."""
+        items = [item for item in self.selected if item.key not in self.mistakes] if self._scope.keeps_up else []
+        if not self._scope.regenerates:
+            items = [_keep_key(item) for item in items]
+
+        def build(some: Sequence[Declaration]) -> ModuleLists:
+            has_groups = bool(self._params["recovery_groups"])
+            return module_items.build_pass_lists(some, self._params["issuer"], has_groups, self.has_listeners)
+
+        with contextlib.suppress(OptionError):  # each item is then tried alone
+            return build(items)
+        for item in items:
+            try:
+                build([item])
+            except OptionError as error:
+                self.mistakes[item.key] = error.build_row()
+        return build([item for item in items if item.key not in self.mistakes])
 
     def _convert(self, keys: Sequence[Declaration], module: str) -> list[Any]:
         """Return the validated option ``keys`` of a module for those of these declared keys that it applies to."""
         return module_items.convert(keys, module, self._params["issuer"], self.has_listeners)
-
-    @cached_property
-    def upkeep_lists(self) -> ModuleLists:
-        """The lists of a pass over all selected items that are not refused; reading them raises OptionError."""
-        accepted = [item for item in self.selected if not refused_items.explain(item)]
-        if not SCOPES[self._params["scope"]].allows(UpkeepStep.REGENERATE):
-            accepted = [_keep_key(item) for item in accepted]
-        params = self._params
-        return module_items.build_pass_lists(
-            accepted, params["issuer"], bool(params["recovery_groups"]), self.has_listeners
-        )
 
     @property
     def given_archive_settings(self) -> ArchiveSettings:
@@ -122,8 +133,16 @@ class RotationItems:
     @cached_property
     def archive_settings(self) -> ArchiveSettings:
         """The validated options of key_archive other than ``keys``; reading them raises OptionError."""
-        includes_predecessors = SCOPES[self._params["scope"]].allows(UpkeepStep.ARCHIVE)
-        return module_items.read_archive_settings(self.given_archive_settings, self.declared, includes_predecessors)
+        return module_items.read_archive_settings(self.given_archive_settings, self.declared, self._scope.keeps_up)
+
+    @cached_property
+    def archive_error(self) -> ErrorRow | None:
+        """Why ``archive_settings`` are invalid, if they are."""
+        try:
+            _ = self.archive_settings
+        except OptionError as error:
+            return error.build_row()
+        return None
 
     def get_issuer(self, key: str) -> dict[str, Any] | None:
         """Return the issuer of a key's next certificate, if it has one."""
@@ -146,6 +165,14 @@ class RotationItems:
         item = self._considered[key]
         has_path = bool(self.rotated[key]["certificate"])
         return has_path and item.has_request and bool(item.choose_issuer(self._params["issuer"]))
+
+    def needs_operator(self, key: str) -> bool:
+        """Return whether only the operator can obtain a key's next certificate."""
+        return bool(self.rotated[key]["certificate"]) and self.get_issuer(key) is None
+
+    def replaces_lost(self, key: str) -> bool:
+        """Return whether a key's item has ``lost: replace``."""
+        return self._considered[key].options.get("lost") == "replace"
 
     def has_purpose(self, key: str) -> bool:
         """Return whether a key's item has the option ``purpose``."""
@@ -219,7 +246,7 @@ class RotationItems:
         lost = foreign_certificates.list_lost(desired.content, current, issuer.may_be_public)
         missing = foreign_certificates.list_missing(desired.content, bool(item["subject_alt_name"]), current)
         return ForeignCertificate(
-            missing=tuple(missing) if SCOPES[self._params["scope"]].keeps_up else (),  # rotate corrects no names
+            missing=tuple(missing) if self._scope.keeps_up else (),  # rotate corrects no names
             lost=foreign_certificates.explain_lost(key, key_id, lost) if lost else None,
             other_ca=foreign_certificates.explain_other_ca(key, current) if is_issuer is False else None,
             has_unknown_ca=is_issuer is None,
@@ -253,12 +280,7 @@ class RotationItems:
         items = self._convert([self._considered[key] for key in algorithms if self.is_archived(key)], "key_archive")
         return [derived_items.build_outgoing_item(item, algorithms[item["key"]]) for item in items]
 
-    def list_outgoing_items(self, keys: Iterable[PlannedKey]) -> list[Any]:
-        """Return the items of key_archive for those of these keys that are archived and get a successor."""
-        algorithms = {key.key: key.row["algorithm"] for key in keys if key.plan.step is not NextStep.CERTIFY}
-        return self.list_archive_items(algorithms)
-
-    def build_lists(self, key: PlannedKey) -> ModuleLists:
+    def build_lists(self, key: PlannedKey, is_successor: bool) -> ModuleLists:
         """Return, by module, the items that certify a key again, or that generate, archive and certify its successor.
 
         Raises:
@@ -266,9 +288,8 @@ class RotationItems:
         """
         declared = self._considered[key.key]
         lists: ModuleLists = {"private_key": [], "key_archive": [], "key_services": []}
-        if key.plan.step is NextStep.CERTIFY:
-            item = declared
-        else:
+        item = declared
+        if is_successor:
             certificate = self.rotated[key.key]["certificate"]
             item = Declaration(derived_items.build_successor_item(declared, key.row, certificate))
             lists["private_key"] = self._convert([item], "private_key")
@@ -278,7 +299,8 @@ class RotationItems:
 
         replaces = key.inspected.advice.get("renewal_id")
         urgent = key.plan.is_urgent or any(reason.is_overdue for reason in key.plan.reasons)
-        order = item.derive({**item.options, "renew": key.plan.needs_order, "replaces": replaces, "urgent": urgent})
+        renews = key.plan.renews_successor or not is_successor
+        order = item.derive({**item.options, "renew": renews, "replaces": replaces, "urgent": urgent})
         lists["key_certificate"] = self._convert([order], "key_certificate")
         return lists
 

@@ -130,10 +130,10 @@ def _judge_successor(job: Switching, item: protocol.KeyItem, row: CheckedRow) ->
     return replacement_rows.compare(item, row, is_unusable, host.read_trusted_roots, host.vault)
 
 
-def agree(job: Switching, reply: _InspectionReply) -> Switched:
+def agree(job: Switching, reply: _InspectionReply | None = None) -> Switched:
     """Check the successors of shared keys as for a switch, and have the host record that it is ready for them."""
     host = job.host
-    rows = _check_inspection(job, reply)
+    _reply, rows = _inspect(job, reply)
     ready = [row for row in rows if row["state"] == "ready"]
     key_ids = [get_next_key_id(row) for row in ready]
     with host.log.refusals_recorded("rotate", key_ids):

@@ -64,14 +64,12 @@ class Membership:
         caller: What the run does: ``provision``, ``rotate`` or ``compromise``.
         scope: The members with the same text share the CAs' reports.
         replaced_keys: The keys to which a rotation has given new certificates, or would have in check mode.
-        is_last: False if the run updates the files again.
     """
 
     play: PlayAccess
     caller: str
     scope: str
     replaced_keys: Sequence[str]
-    is_last: bool
 
 
 class Member:
@@ -89,7 +87,6 @@ class Member:
         self._caller = membership.caller
         self._scope = membership.scope
         self._replaced_keys = membership.replaced_keys
-        self._is_last = membership.is_last
 
         names = (trust_lists.ROOTS, trust_lists.CRLS)
         ca_inventory.refuse_facts(variables, names)
@@ -128,7 +125,6 @@ class Member:
         request = trust_requests.build(self._lists, cas, reports, skipped)
         request["is_incident"] = self._caller == "compromise"
         request["replaced_keys"] = list(self._replaced_keys) if self._host.check_mode else []
-        request["is_last"] = self._is_last
         request["banned"] += banned_roots.find_listed(self._host.vault, request)
         reply = self._host.connection.call(protocol.TRUST, request)
         if reply.relay:
@@ -138,8 +134,7 @@ class Member:
             request["namesakes"] = kept.namesakes
             request["removable_roots"] = former_entries.list_removable_roots(self._host, reply.relay)
             messages.report(*kept.advice)
-            if self._is_last:
-                messages.report(*former_entries.check_kept_crls(self._host.vault, reply.relay, kept.needed))
+            messages.report(*former_entries.check_kept_crls(self._host.vault, reply.relay, kept.needed))
             reply = self._host.connection.call(protocol.TRUST, request)
 
         verb = "would be" if self._host.check_mode else "was"
@@ -150,9 +145,8 @@ class Member:
                 Message("unread-people-ca", f"Members keep their entries, and get nothing new, from {reason}")
             )
         self._record_crls(reply.results)
-        if self._is_last:
-            replaces_keys = self._caller != "provision" or is_apply()
-            banned_roots.report(self._host.vault, request, reply.results, self._host.check_mode and replaces_keys)
+        replaces_keys = self._caller != "provision" or is_apply()
+        banned_roots.report(self._host.vault, request, reply.results, self._host.check_mode and replaces_keys)
         result = dict(reply.raw)
         changed_keys = [row["key"] for row in reply.results if row["written"]]
         # A rotation has already notified the services of the keys that were pending before.

@@ -96,7 +96,6 @@ def build(
         explained=[],
         removable_roots=[],
         namesakes=[],
-        is_last=True,
     )
     for ca in cas:
         report = reports[ca.name]

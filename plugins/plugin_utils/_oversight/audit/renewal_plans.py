@@ -29,7 +29,7 @@ from ..._certificates import due_dates, known_revocations
 from ..._certificates.key_facts import Criteria, HostFacts, InstalledCertificate, KeyOptions, VaultFacts
 from ..._custody.owners import declared_owners
 from ..._items.declarations import Declaration
-from ..._lifecycle.rotation import key_plans
+from ..._lifecycle.rotation import issuance_steps
 from ..._lifecycle.rotation.actions import KeyPlan, NextStep
 from ..._policy.policy_rules import Policy
 from ..._state.ledger.commands import format_rotation_option
@@ -244,7 +244,7 @@ class Planner:
             certificate=certificate,
             obstacle=_find_obstacle(key),
         )
-        return key_plans.plan_key(options, host, self._build_vault_facts(key), criteria)
+        return issuance_steps.plan_issuance(options, host, self._build_vault_facts(key), criteria)
 
     def _build_vault_facts(self, key: ObservedKey) -> VaultFacts:
         if self._vault is None:

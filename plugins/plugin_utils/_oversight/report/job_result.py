@@ -184,16 +184,12 @@ def read_hosts(playbook: str, hosts: Iterable[Host]) -> JobResult:
 def _list_host_failures(host: Host, outcomes: Sequence[KeyOutcome]) -> list[Failure]:
     """Return one failure for each failed key of a failed host, or else one for the host."""
     of_host = _read_host_failure(host, outcomes)
-    provision_errors = host.variables.get("keyops_provisioned", {}).get("key_errors", {})
     failures = {}
     for outcome in outcomes:
         key = outcome.subject.name
         if not key or not outcome.undone:
             continue
         own = outcome.failure
-        # The host's message has the command that recovers all lost keys.
-        if own is None and not outcome.is_lost and key in provision_errors:
-            own = Failure.of_row(provision_errors[key])
         if own:
             failures[key] = replace(own, key=key, error_class=own.error_class or of_host.error_class)
         elif outcome.is_lost or key in of_host.message:  # any other key may only be waiting

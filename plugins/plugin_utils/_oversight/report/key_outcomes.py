@@ -35,8 +35,8 @@ if TYPE_CHECKING:
         key_rotation_info,
         private_key,
     )
+    from ..._lifecycle.loop.results import OutcomeRow
     from ..._lifecycle.provisioning.pass_results import ArchivedValues, GeneratedValues, RequestedValues
-    from ..._lifecycle.rotation.rotation_results import OutcomeRow
     from .registered import (
         ApplyResult,
         CardsResult,
@@ -214,20 +214,6 @@ def _read_other_failures(variables: Variables, steps: Sequence[str]) -> Iterator
             yield from _read_failure(result)
         elif result and (result.get("failed") or result.get("error_class")):
             yield _describe_failure(Failure.read(result))
-    for applied in _list_apply_results(variables, steps):
-        yield from _read_late_upkeep_failures(applied)
-
-
-def _read_late_upkeep_failures(result: ApplyResult) -> Iterator[KeyOutcome]:
-    """Yield the lost keys of the upkeep, and the failures of its issuers and services."""
-    for loss in result.get("_losses", ()):
-        yield _describe_failure(Failure.read(loss))
-    for key, message in result.get("uncertified", {}).items():
-        yield KeyOutcome(Subject(key), "FAILED", True, Failure(message))
-    services = result.get("services", {})
-    for key, error in services.get("errors", {}).items():
-        if result.get("outcomes", {}).get(key, {}).get("outcome") != "failed":  # otherwise its renewal has that error
-            yield _describe_error(Subject(key), "NOT confirmed in service", error)
 
 
 def _list_service_reports(variables: Variables, steps: Sequence[str]) -> Iterator[ServicesReport]:
@@ -328,28 +314,26 @@ def _read_apply(result: ApplyResult) -> Iterator[KeyOutcome]:
         yield KeyOutcome(Subject(key, key_id), "recovered")
     if "outcomes" not in result:
         yield from _read_failure(result)
+    for failure in result.get("failures", ()):
+        yield _describe_failure(Failure.read(failure))
     for key in result.get("_new_passphrases", ()):
         yield KeyOutcome(Subject(key), "re-encrypted")
-    yield from _read_upkeep(result)
+
+    errors = {key: row["error"] for key, row in result.get("outcomes", {}).items() if row["error"]}
+    explained = set()
+    for outcome in _read_upkeep_steps(result):
+        error = errors.get(outcome.subject.location)
+        if outcome.undone and error:
+            explained.add(outcome.subject.location)
+            yield replace(outcome, failure=outcome.failure or Failure.of_row(error), is_pending=False)
+        else:
+            yield outcome
     yield from _read_disks(result.get("disks", ()))
-    yield from _read_renewals(result)
-
-
-def _read_upkeep(result: ApplyResult) -> Iterator[KeyOutcome]:
-    """Yield the outcomes of the upkeep, and one for each failed key whose problem none of them shows."""
-    outcomes = list(_read_upkeep_steps(result))
-    yield from outcomes
-    reported = {outcome.subject.location for outcome in outcomes if outcome.undone}
-    vanished = {key for key, error in result.get("key_errors", {}).items() if error["class"] == KeyLost.__name__}
-    for key in result.get("failed_keys", ()):
-        if key not in reported:
-            yield KeyOutcome(Subject(key), "MISSING" if key in vanished else "FAILED", True)
+    yield from _read_renewals(result, explained)
 
 
 def _read_upkeep_steps(result: ApplyResult) -> Iterator[KeyOutcome]:
     """Yield the outcomes of generating, archiving and certifying keys."""
-    for failure in result.get("failures", ()):
-        yield _describe_failure(Failure.read(failure))
     certificate_rows: list[key_certificate.Row] = result.get("certified", {}).get("results") or []
     certified = {row["key"] for row in certificate_rows if row["changed"]}
     only_certified = {key for key in result.get("_only_new_certificates", ()) if key in certified}
@@ -359,7 +343,7 @@ def _read_upkeep_steps(result: ApplyResult) -> Iterator[KeyOutcome]:
     for row in certificate_rows:
         subject = Subject.of_row(row)
         pending = _describe_pending(row.get("held"))
-        if pending and row["key"] not in result.get("uncertified", ()):
+        if pending:
             yield KeyOutcome(subject, f"NOT certified ({pending})", True, is_pending=True)
         elif row["problem"]:
             yield KeyOutcome(subject, "certified" if row["changed"] else "NOT certified", not row["changed"])
@@ -392,20 +376,28 @@ def _read_disks(rows: Iterable[disk_keys.Row]) -> Iterator[KeyOutcome]:
             yield _describe_error(subject, "FAILED", error)
 
 
-def _read_renewals(result: ApplyResult) -> Iterator[KeyOutcome]:
-    """Yield the outcomes of rotating keys and renewing certificates."""
-    outcomes = result.get("outcomes")
-    if outcomes is None:
-        return
-
-    for old in result["removed"]:
+def _read_renewals(result: ApplyResult, explained: Collection[str]) -> Iterator[KeyOutcome]:
+    """Yield the outcomes of rotating keys and renewing certificates, and the failures that are not ``explained``."""
+    for old in result.get("removed", ()):
         yield KeyOutcome(Subject.of_row(old), "removed")
-    subjects = {row["key"]: Subject.of_row(row) for row in result["results"]}
-    states = {row["key"]: row["state"] for row in result["results"]}
-    requests = {row["key"]: _find_renewal_request(row) for row in result["results"]}
-    for key in dict.fromkeys([*subjects, *outcomes]):
+
+    outcomes = result.get("outcomes", {})
+    rows = {row["key"]: row for row in result.get("results", ())} if "outcomes" in result else {}
+    subjects = {key: Subject.of_row(row) for key, row in rows.items()}
+    for key in dict.fromkeys([*rows, *outcomes]):
         subject = subjects.get(key, Subject(key))
-        yield from _read_rotated_key(subject, states.get(key), outcomes.get(key, {}), requests.get(key))
+        outcome = outcomes.get(key, {})
+        error = outcome.get("error")
+        state = rows[key]["state"] if key in rows else None
+        if state not in ("current", None) or not error:
+            request = _find_renewal_request(rows[key]) if key in rows else None
+            yield from _read_rotated_key(subject, state, outcome, request) if state or outcome["key_id"] else ()
+        elif key in result.get("services", {}).get("errors", ()):
+            yield _describe_error(subject, "NOT confirmed in service", error)
+        elif error["class"] == KeyLost.__name__ and key not in explained:
+            yield KeyOutcome(subject, "MISSING", True, Failure.of_row(error))
+        elif key not in explained:
+            yield _describe_error(subject, "FAILED", error)
     for key, action in result.get("recorded", {}).items():
         text = "archived again" if action == "archived" else "added to the signing register"
         yield KeyOutcome(subjects.get(key, Subject(key)), text)

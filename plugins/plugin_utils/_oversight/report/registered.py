@@ -27,9 +27,10 @@ from ....module_utils._protocol import (
 )
 from ....module_utils._protocol.common import ErrorRow, MessageRow
 from ..._ansible.failures import FailureValues
+from ..._lifecycle.loop.key_results import ProvisionedKey
+from ..._lifecycle.loop.results import KeyValues
 from ..._lifecycle.provisioning.pass_results import ArchivedValues, GeneratedValues
 from ..._lifecycle.provisioning.service_outcomes import Action
-from ..._lifecycle.rotation.key_results import KeyValues, ProvisionedKey
 
 
 class ServicesReport(TypedDict, total=False):
@@ -65,11 +66,10 @@ class ApplyResult(KeyValues, ServeResult, total=False):
     changed: bool
     by_key: dict[str, ProvisionedKey]
     tokens: TokenValues | None
-    #: By key reference, why its issuer has failed in the upkeep.
-    uncertified: dict[str, str]
-    #: Those that belong to no single key.
-    failures: list[FailureValues]
-    _losses: list[FailureValues]
+    has_trust_files: bool
+    #: A key on a shared HSM waits for the play with all hosts.
+    awaits_hosts: bool
+    _events: list[dict[str, object]]
     #: By location, the IDs of the keys that the call has recovered.
     _recovered: dict[str, str]
     #: Why a list is missing from the keys.

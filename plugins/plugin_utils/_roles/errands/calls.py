@@ -27,10 +27,8 @@ if TYPE_CHECKING:  # a run loads only the modules that it calls
     from ..._certificates.revocation_offers import Offer
     from ..._certificates.revocation_outcomes import RevokedValues
     from ..._lifecycle.declaration.own_requests import RequestedValues
-    from ..._lifecycle.provisioning.pass_results import CertifiedValues, GeneratedValues
+    from ..._lifecycle.provisioning.pass_results import ArchivedValues, CertifiedValues, GeneratedValues
     from ..._lifecycle.provisioning.service_outcomes import Action, Notification
-    from ..._lifecycle.rotation.key_results import KeyValues
-    from ..._lifecycle.rotation.rotation_progress import Previous
     from ..._lifecycle.trust.delivered_crls import CrlPlan, UsedCrls
     from ..._lifecycle.trust.members import TrustValues
     from ..._oversight.report.registered import RecoveryResult, RequestResult, TokenValues
@@ -74,9 +72,7 @@ class ApplyOptions(RecordOptions, total=False):
     notify_tasks: str
     settling_time: object
     handlers: bool
-    previous: Previous
-    skipped: list[str]
-    is_second_look: bool
+    previous: list[dict[str, Any]]
     trust_scope: str
     certify: Items
     archive: Items
@@ -91,7 +87,16 @@ class TokenOptions(TypedDict):
     protected_keys: list[str]
 
 
-APPLY: Call[ApplyOptions, KeyValues] = Call("applied_keys", _STATE_AND_POLICY)
+class ApplyValues(TypedDict, total=False):
+    #: The task's new events.
+    _events: list[dict[str, Any]]
+    ansible_facts: dict[str, object]
+    #: With the option ``certify``.
+    certified: CertifiedValues
+    archived: ArchivedValues
+
+
+APPLY: Call[ApplyOptions, ApplyValues] = Call("applied_keys", _STATE_AND_POLICY)
 CERTIFY: Call[CertifyOptions, CertifiedValues] = Call("key_certificate", _STATE_AND_POLICY)
 CREATE_TOKENS: Call[TokenOptions, TokenValues] = Call("hsm_token", _STATE)
 

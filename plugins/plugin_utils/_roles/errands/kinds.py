@@ -123,7 +123,7 @@ class RenewCrl(CaErrand[None]):
         return [Answer(failure=result.failure)]
 
     def is_news(self, answer: Answer[None]) -> bool:
-        return bool(answer.failure or ca_dependants.list_waiting(self.dependants, finished_level=0))
+        return bool(answer.failure or any(map(ca_dependants.has_news, self.dependants.values())))
 
 
 def name_renewed_crls(scope: str, ca_name: str) -> str:

@@ -16,19 +16,15 @@ _MAX_LEVELS = 1000
 #: A host whose failure may end the play. It goes first, but not while another host owes a notification.
 FAILURE = -1
 FIRST = 0
-#: The second and third pass over the keys on shared HSMs (_lifecycle/rotation/shared_switches.py).
-JOIN_SHARED_KEYS = _MAX_LEVELS + 1
-SWITCH_SHARED_KEYS = _MAX_LEVELS + 2
 #: No CA changes any more, so members can read their roots and CRLs.
-TRUST = _MAX_LEVELS + 3
-#: No upkeep is left, so a host that has postponed its renewals is observed again (_lifecycle/rotation/second_look.py).
-SECOND_LOOK = TRUST + 1
-#: The distance between the same stage in two phases of a routine (``Run.begin_phase``).
-PHASE = SECOND_LOOK + 1
-#: All hosts have finished all their phases, so no CA signs a further CRL.
-PUBLICATION = 500 * PHASE
+TRUST = _MAX_LEVELS + 1
+#: The two meetings of the hosts of a shared HSM (_lifecycle/loop/shared_keys.py).
+JOIN_SHARED_KEYS = TRUST + 1
+SWITCH_SHARED_KEYS = TRUST + 2
+#: All hosts have finished their keys, so no CA signs a further CRL.
+PUBLICATION = TRUST + 3
 #: All routines are finished, so a host can run its role's closing tasks, which may fail it.
-END = 1000 * PHASE
+END = TRUST + 4
 
 
 def below_cas(levels: int) -> int:

@@ -130,10 +130,6 @@ class Certification:
             if row["key"] in paths:
                 row["held"] = self.held.get(paths[row["key"]])
 
-    def list_causes(self) -> dict[str, str]:
-        """Return, by key, why it has failed."""
-        return {key: failure.message for key, failure in self.failures.items()}
-
     def list_urgent_requests(self, rows: Iterable[Row], declared: Sequence[Declaration]) -> list[Failure]:
         """Return a failure for each key that cannot wait for the CA's approval. ``rows`` must be updated."""
         if self._run.play.check_mode:  # the CA was not asked, and may have approved them
@@ -141,17 +137,8 @@ class Certification:
         served = {item.key for item in declared if item.has_services}
         found = {}
         for row in rows:
-            held = row["held"]
-            if row["error"] or not (held and held_orders.is_pending(held) and held["urgent"]):
-                continue
-            if row["not_after"]:
-                cause = f"the present certificate cannot serve until then ({row['problem']})"
-            elif row["key"] in served:
-                cause = "its services have no certificate"
-            else:
-                continue
-            failure = Failure.of_error(held_orders.explain_urgency(held, cause))
-            found[row["key"]] = replace(failure, key=row["key"] or "").add_context(f"No certificate for {row['key']}")
+            if error := held_orders.find_urgency(row, row["key"] in served):
+                found[row["key"]] = replace(Failure.of_error(error), key=row["key"] or "")
         return list(found.values())
 
     def _group_by_issuer(self, csrs: Sequence[WaitingCsr]) -> list[tuple[issuers.IssuerGroup, list[_Order]]]:

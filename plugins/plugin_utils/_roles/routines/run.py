@@ -87,7 +87,6 @@ class Run:
         self._common_options = common_options
         self._journal = journal
         self._position = 0
-        self._phase_start = 0
         self._reached_stage = order.FIRST
         self._tickets: list[Ticket[Any]] = []
 
@@ -172,20 +171,14 @@ class Run:
         self._tickets.append(ticket)
         return ticket
 
-    def begin_phase(self, name: str) -> None:
-        """Start the stages again, in a new scope. The next wait ends when all hosts have finished the earlier phase."""
-        self._phase_start += order.PHASE
-        self.stage = order.FIRST
-        self.scope = f"{self.scope} {name}"
-
     def wait(self, is_final: bool = False) -> None:
         """Wait until the errands are answered, and all hosts have finished the earlier stages. See ``Pause``."""
-        if self._tickets or self._phase_start + self.stage > self._reached_stage:
+        if self._tickets or self.stage > self._reached_stage:
             self.wait_for_round(is_final)
 
     def wait_for_round(self, is_final: bool = False) -> None:
         """Wait as ``wait`` does, and at least until the other hosts have finished the present task."""
-        stage = self._phase_start + self.stage
+        stage = self.stage
 
         def pause() -> list[DumpedAnswer]:
             errands = [ticket.errand for ticket in self._tickets]

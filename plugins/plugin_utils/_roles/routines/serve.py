@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING, Any, TypedDict
 
 from ..._ansible import failures
 from ..._lifecycle.declaration import declared_keys
-from ..._lifecycle.rotation import rotation_results
+from ..._lifecycle.loop import results
 from . import published_crls, services
 from .routine import Routine
 from .run import Run
 
 if TYPE_CHECKING:
-    from ..._lifecycle.rotation.rotation_results import OutcomeRow
+    from ..._lifecycle.loop.results import OutcomeRow
     from ..._oversight.report.registered import ServeResult
 
 
@@ -54,7 +54,7 @@ class Serve(Routine[Inputs]):
         if "distributes_after" not in inputs:
             self._services.notify(None, [])
             return
-        replaced = rotation_results.list_replaced(inputs.get("outcomes", {}))
+        replaced = results.list_replaced(inputs.get("outcomes", {}))
         trust = self._services.update_trust(inputs["distributes_after"], replaced)
         if trust.served:
             self._services.has_handler = self.run.has_listener()

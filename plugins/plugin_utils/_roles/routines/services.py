@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -69,14 +69,14 @@ class Services:
         has_handler: Whether the play has a handler for changed keys. It runs whenever notify tasks would.
         is_down: Whether a service has not come back, which stops later batches.
         failure: That of the last notification.
-        notified: The keys of all notifications so far.
+        outage: The vault's part in that failure.
         cleared: What may be restored if the vault fails.
     """
 
     def __init__(self, run: Run, declared: Sequence[Declaration], settings: Settings) -> None:
         self.has_handler = False
         self.is_down = False
-        self.notified: set[str] = set()
+        self.outage: Failure | None = None
         self.cleared: dict[str, list[str]] = {}
         self._run = run
         self._declared = declared
@@ -95,7 +95,6 @@ class Services:
         keys: Sequence[str] | None,
         changed_keys: Sequence[str],
         records_loaded: bool = False,
-        excluded: Collection[str] = (),
     ) -> Notification | None:
         """Notify and verify the services, and return what was observed; None without services, or if the host fails.
 
@@ -103,14 +102,12 @@ class Services:
             keys: The keys whose services are meant. If None, all keys that have services.
             changed_keys: The keys whose change the host's files may not show.
             records_loaded: Whether the first call needs the vault too. Otherwise its outage delays no reload.
-            excluded: The keys to leave out.
         """
         run = self._run
         settings = self._settings
-        items = [item for item in self._select_items(keys) if item["key"] not in excluded]
+        items = self._select_items(keys)
         if not items:
             return None
-        self.notified.update(item["key"] for item in items)
         options = calls.ServiceOptions(keys=items, manage_services=True)
         if settings.settling_time is not None:
             options["settling_time"] = settings.settling_time
@@ -129,6 +126,7 @@ class Services:
                 outage = result.failure
                 options["observed"] = {**options["observed"], "cleared": self.cleared}
                 result = run.call(calls.NOTIFY, options)
+        self.outage = outage
         self.failure = Failure.join([part for part in (result.failure, outage) if part]) if outage else result.failure
         self._notification = result.values["notification"] if result.is_complete else None
         if self._notification:
@@ -138,7 +136,7 @@ class Services:
             self.is_down = True
         return self._notification
 
-    def update_trust(self, caller: str, predicted_keys: Sequence[str] = (), is_last: bool = True) -> TrustUpdate:
+    def update_trust(self, caller: str, predicted_keys: Sequence[str] = ()) -> TrustUpdate:
         """Write ``ca_file`` and ``crl_file`` when no CA changes any more, and return the outcome.
 
         The arguments are those of a ``Membership``.
@@ -148,7 +146,7 @@ class Services:
 
         run = self._run
         items = declared_keys.select(self._list_declared(), "key_services", self._settings.issuer, True)
-        membership = members.Membership(run.play, caller, name_trust_scope(run, caller), predicted_keys, is_last)
+        membership = members.Membership(run.play, caller, name_trust_scope(run, caller), predicted_keys)
 
         def call(step: members.TrustStep) -> CallResult[members.TrustValues]:
             entry = partial(key_services.run_as_member, membership, step)

@@ -21,7 +21,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
     Successor,
     VaultFacts,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.rotation.key_plans import NextStep, plan_key
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.rotation.actions import NextStep
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.rotation.issuance_steps import plan_issuance
 
 START = datetime.datetime(2030, 1, 1, tzinfo=datetime.UTC)
 OPTIONS = KeyOptions("/k/www.key", algorithm="ec-p256", certificate="/k/www.pem", can_certify=True)
@@ -37,7 +38,7 @@ def facts(lifetime=90, chain_days=None, **changed):
 
 
 def plan(host, today, options=OPTIONS, vault=None, **criteria):
-    return plan_key(options, host, vault or VaultFacts(), Criteria(day(today), **criteria))
+    return plan_issuance(options, host, vault or VaultFacts(), Criteria(day(today), **criteria))
 
 
 @pytest.mark.parametrize(
