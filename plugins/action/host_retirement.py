@@ -6,6 +6,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from ..module_utils._protocol.common import TaskResult
 from ..module_utils._protocol.host_retirement import Options
 from ..modules.host_retirement import ARGUMENT_SPEC
@@ -16,6 +18,7 @@ from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ..plugin_utils._custody.archive.vault_guard import VaultGuard
 from ..plugin_utils._items import declarations
 from ..plugin_utils._items.declarations import Declaration
+from ..plugin_utils._state.log import good_standing
 from ..plugin_utils._tasks.host_retirement import run
 from ..plugin_utils._workflows.incidents import member_variables
 from ..plugin_utils._workflows.incidents.foreign_keys import Inventory
@@ -31,6 +34,12 @@ class ActionModule(LifecycleAction):
     declared_guards = guards.Guards(destroys=(guards.HOST,), policy=(guards.REVOCATION,))
     vault_guard = VaultGuard
     vault_required = True
+
+    def _validate_options(self) -> dict[str, Any]:
+        """First erase the memory that outlasts the vault, which may be down now."""
+        if not self._is_check_mode:
+            good_standing.erase_all()
+        return super()._validate_options()
 
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
         without_keys = self._list_hosts_without_keys(task.host)

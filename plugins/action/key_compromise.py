@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
+from typing import Any
 
 from ..module_utils._base.errors import OptionError
 from ..module_utils._base.remedies import offer
@@ -21,6 +22,7 @@ from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ..plugin_utils._custody.owners import declared_owners
 from ..plugin_utils._items import declarations
 from ..plugin_utils._oversight.report import roll_call
+from ..plugin_utils._state.log import good_standing
 from ..plugin_utils._tasks.key_compromise import run
 from ..plugin_utils._workflows.incidents import failed_replacements, member_variables
 
@@ -33,6 +35,12 @@ class ActionModule(LifecycleAction):
     path_options = ("certificate", "dest")
     vault_required = True
     _requires_connection = False
+
+    def _validate_options(self) -> dict[str, Any]:
+        """First erase the memory that outlasts the vault, which may be down now."""
+        if not self._is_check_mode:
+            good_standing.erase_all()
+        return super()._validate_options()
 
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
         members = member_variables.read(self._templar, self._variables)

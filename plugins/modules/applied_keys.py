@@ -116,6 +116,9 @@ options:
     description: Internal. The role sets it to the events of the run so far. The task then returns only its new events.
     type: list
     elements: dict
+  outage:
+    description: Internal. The address of a vault that does not answer. The task then only renews overdue certificates.
+    type: str
   trust_scope:
     description: Internal. The role sets it if it is going to write C(ca_file) or C(crl_file).
     type: str
@@ -271,6 +274,7 @@ ARGUMENT_SPEC = {
     **option_specs.SETTLING_TIME,
     "handlers": {"type": "bool", "default": False},
     "previous": {"type": "list", "elements": "dict"},
+    "outage": {"type": "str"},
     "trust_scope": {"type": "str"},
     "certify": {"type": "list", "elements": "dict", "default": [], "no_log": True},
     "archive": {"type": "list", "elements": "dict", "default": [], "no_log": True},

@@ -37,6 +37,8 @@ class Options(DiskOptions, CriteriaOptions, StateDirOptions, PolicyOptions):
     handlers: bool
     #: The events of the run's earlier tasks; None unless a routine calls the module.
     previous: list[dict[str, Any]] | None
+    #: The address of a vault that does not answer.
+    outage: str | None
     #: Set by a role that is going to write ``ca_file`` or ``crl_file``, so that the trusted roots are checked first.
     trust_scope: str | None
     #: With these two, the task only installs certificates that errands have obtained, and adds them to the records.

@@ -21,6 +21,8 @@ class _Optional(TypedDict, total=False):
     lists_revoked: bool
     #: There is no vault at the task's path, so it is unknown which revocations it notes.
     lacks_vault: bool
+    #: The vault does not answer, so the CA issues certificates and leaves its CRL as it is.
+    withholds_crl: bool
 
 
 class Notes(_Optional):

@@ -57,8 +57,10 @@ class _Revocations:
         if _has_fresh_crl(ca, records, task.params) and revocation_index.is_current(records):
             return
         self._update = CrlUpdate(ca, records, task.params, [former.ca for former in formers])
-        if is_writable:
-            self._update.plan(task.read_relay(protocol.SIGN), task.check_mode)
+        notes = task.read_relay(protocol.SIGN)
+        self._may_sign = not (notes and notes.get("withholds_crl"))
+        if is_writable and self._may_sign:
+            self._update.plan(notes, task.check_mode)
         else:
             self._update.check_complete()
         messages.report(*self._update.doubts)
@@ -96,7 +98,7 @@ class _Revocations:
 
     def refresh_crl(self, key: Any) -> bool:
         """Sign a new CRL if one is due, update the index, and return whether the CRL has changed."""
-        if self._update is None:
+        if self._update is None or not self._may_sign:
             return False
         self._update.apply(key)
         return self._update.is_due and not self._update.is_withheld

@@ -8,8 +8,10 @@ The CA decides what follows from them (module_utils/_pki/ca/crl_update.py). It r
 
 from __future__ import annotations
 
+import contextlib
+import contextvars
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from ...module_utils._pki.keys import pem
@@ -42,6 +44,16 @@ def list_expired_serials(vault: Vault) -> list[str]:
     return [str(serial) for serial in unexpired_certificates.list_expired_serials(revoked)]
 
 
+_withholds_crls = contextvars.ContextVar("withholds_crls", default=False)
+
+
+@contextlib.contextmanager
+def withhold_crls(is_wanted: bool) -> Iterator[None]:
+    """Return a context in which an issuance signs no CRL, since that would lack the notes of a vault that is down."""
+    with _withholds_crls.set(is_wanted):
+        yield
+
+
 def call_ca[OutcomeT](
     call: Callable[[Notes | None], OutcomeT], vault: Vault | None, check_mode: bool, digest: str | None = None
 ) -> OutcomeT:
@@ -50,6 +62,8 @@ def call_ca[OutcomeT](
     Without a ``digest`` from ``compute_digest``, the CA asks only if a CRL is due. An empty one means that the vault
     has no notes, so that one call is enough, unless the CA needs a former key.
     """
+    if _withholds_crls.get():
+        return call(Notes(certificates=[], digest="", withholds_crl=True))
     if vault is None:
         return call(None)
     notes = Notes(certificates=[] if digest == "" else None, digest=digest or "")

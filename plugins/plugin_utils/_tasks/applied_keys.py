@@ -22,7 +22,7 @@ from ...module_utils._protocol.key_archive import ArchiveSettings
 from .._ansible.failures import Failure
 from .._ansible.host_reply import HostFailed, KeysFailed
 from .._ansible.managed_host import Placement
-from .._certificates import due_dates, unused_certificates
+from .._certificates import due_dates, revocation_notes, unused_certificates
 from .._custody.disks import declared_disks
 from .._items import declarations
 from .._items.declarations import Declaration
@@ -49,7 +49,7 @@ def run(task: Task, play: Play | None = None) -> TaskResult:
     """
     play = play or Play()
     declared = declarations.read(task.params["keys"]) if play.declared is None else play.declared
-    with observed_keys.collect_changes() as changes:
+    with observed_keys.collect_changes() as changes, revocation_notes.withhold_crls(bool(task.params["outage"])):
         try:
             if task.params["certify"]:
                 return _install(task, declared)
@@ -70,7 +70,8 @@ def _start(task: Task, play: Play, declared: Sequence[Declaration]) -> World:
     criteria = replace(key_rotation_info.read_criteria(task), compromised=compromised, renew_before=renew_before)
     world = World(task, play, declared, criteria, History(history.load(params["previous"] or ())))
 
-    hsm_sharers.require_vault(task.vault, world.items.rotated.values())
+    if not world.scope.only_rescues:
+        hsm_sharers.require_vault(task.vault, world.items.rotated.values())
     declared_disks.validate(params["disks"])
     service_reloads.check_settling_time(params["settling_time"])
     # A list that cannot be read may have the path, and the role fails for it.

@@ -101,12 +101,12 @@ class Roles:
         events = history.History()
         run = SimpleNamespace(
             play=SimpleNamespace(check_mode=check_mode),
+            lacks_vault=False,
             send=self._run_issuer_tasks,
             wait=lambda: None,
             wait_for_round=lambda: None,
             call=lambda call, given, duty: call.read(self._run(call.module, "certified", check_mode, **given)),
         )
-        waits = Waits(run, options, declarations.read(keys), events)
 
         def notify(served: list[str], announced: list[str], _records_loaded: bool) -> dict:
             items = key_options(
@@ -114,7 +114,8 @@ class Roles:
             )
             return self._update_services(items, announced, check_mode)
 
-        waits.services.notify = notify
+        services = SimpleNamespace(notify=notify, cleared={}, has_handler=False, failure=None, outage=None)
+        waits = Waits(run, options, declarations.read(keys), events, services)
         diff = []
         for _round in range(_MAX_ROUNDS):
             if not events.events or any(map(events.is_open, events.list_keys())) or not events.of(HOST, Step.ENROL):

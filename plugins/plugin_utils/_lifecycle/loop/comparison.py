@@ -24,7 +24,7 @@ from ..provisioning import cloned_keys
 from ..rotation import rotation_peers, vault_findings
 from ..rotation.actions import NextStep
 from ..rotation.planned_keys import PlannedKey
-from . import facts, host_steps, removals, results, unexpected_keys, unknown_keys, unrenewed_keys
+from . import facts, host_steps, removals, results, sightings, unexpected_keys, unknown_keys, unrenewed_keys
 from .details import Details
 from .history import HOST, LEAF, Event, Move, Place, Step
 from .world import World
@@ -78,6 +78,9 @@ def _record(world: World, planned: Sequence[PlannedKey]) -> dict[str, Details]:
         for key in settled:
             if key.row["key_id"]:
                 hsm_sharers.join(world.host, key.inspected.item)
+    sightings.store_unknown_certificates(
+        world, [key for key in planned if key.plan.step is not NextStep.NONE or key.plan.is_banned]
+    )
     removals.keep_unrecoverable(world, planned)
     unrenewed_keys.note_attempts(world, planned)
     for key in planned:

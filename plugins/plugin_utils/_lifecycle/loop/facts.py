@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from ....module_utils._base.errors import IssuerRefused, IssuerUnavailable
+from ..._ansible.failures import Failure
 from ..._certificates.due_reasons import Check
 from ..provisioning import unnamed_servers
 from ..rotation.actions import NextStep
@@ -125,13 +127,17 @@ def is_overdue(planned: PlannedKey) -> bool:
 def can_rescue(world: World, planned: PlannedKey) -> bool:
     """Return whether a key that cannot be replaced gets a new certificate instead.
 
-    It does not if the issuer holds a request for its successor, or has answered with a certificate that clients could
-    reject: another order would end alike.
+    It does not if another order would end like that for its successor: the issuer is unavailable, holds that order,
+    has answered with a certificate that clients could reject, or has refused a key of the same algorithm.
     """
     row = planned.row
+    failed = world.history.find_failed_renewal(planned.key)
+    failure = Failure.of_row(failed.error) if failed and failed.error else Failure()
+    is_refused = failure.is_any_of(IssuerRefused) and row["next_algorithm"] == row["algorithm"]
     is_less_usable = "verdict" in row and row["verdict"].is_less_usable
     is_held = bool(world.history.read(planned.key).get("held"))
-    return is_overdue(planned) and not (world.is_incident or is_less_usable or is_held)
+    is_futile = is_less_usable or is_held or is_refused or failure.is_any_of(IssuerUnavailable)
+    return is_overdue(planned) and not (world.is_incident or is_futile)
 
 
 def is_unannounced(world: World, key: str) -> bool:

@@ -28,6 +28,7 @@ from . import (
     comparison,
     departed_owners,
     left_out,
+    outages,
     own_cas,
     passes,
     shared_keys,
@@ -37,7 +38,7 @@ from . import (
     upkeep,
 )
 from .details import Details, FoundServices
-from .history import HOST, Event, Move, Step
+from .history import HOST, LEAF, Event, Move, Step
 from .world import World
 
 _ServiceInspection = Inspection[key_services.UpdateReply, key_services.Row]
@@ -48,6 +49,8 @@ def find(world: World) -> Iterator[Event]:
     """Observe and plan the open keys. The run's first task also yields an event for each item."""
     if world.history.of(HOST, Step.FIND):
         yield from _find_again(world)
+    elif world.scope.only_rescues:
+        yield from _find_overdue(world)
     else:
         yield from _find_first(world)
     for key in world.list_open(world.planned):
@@ -100,6 +103,22 @@ def _find_first(world: World) -> Iterator[Event]:
         others = [item.key for item in world.items.selected if item.key not in world.items.rotated]
         yield from (Event(Move(key, Step.FIND)) for key in world.list_open(others))
     unrenewed_keys.report_missing_certificates(world)
+
+
+def _find_overdue(world: World) -> Iterator[Event]:
+    """Stop all keys but those that may be renewed without the vault. The run fails anyway, so no cause is named."""
+    yield Event(Move(HOST, Step.FIND), details=Details(names=dict(world.play.names)))
+    world.inspect_issuers()
+    keys = [key for key in world.items.rotated if key not in world.items.mistakes and world.items.can_renew(key)]
+    errors = world.inspect(keys)
+    world.plan([key for key in keys if key not in errors])
+    for key in world.items.rotated:
+        planned = world.planned.get(key)
+        if planned and outages.may_renew(world, planned):
+            details = Details(level=LEAF, found={**planned.build_result_row(), "state": "renew"})
+            yield Event(Move(key, Step.FIND), key_id=planned.row["key_id"], details=details)
+        else:
+            yield Event(Move(key, Step.FIND), stops=True)
 
 
 def _stop_mistaken(world: World) -> Iterator[Event]:

@@ -28,13 +28,14 @@ from .world import Task, World
 def list_route(world: World) -> list[Move]:
     """Return the moves of the host that take their turn among those of its keys."""
     steps = [Step.DESCRIBE, Step.COMPARE, Step.ENROL] if world.scope.renews else [Step.DESCRIBE, Step.ENROL]
+    steps = [Step.ENROL] if world.scope.only_rescues else steps
     return [Move(HOST, step) for step in steps]
 
 
 def renew_crls(world: World) -> Iterator[Event]:
     """Renew the due CRLs of the CAs on the controller, unless the run is an incident."""
     host = world.host
-    if not world.scope.renews or world.is_incident:
+    if not world.scope.renews or world.is_incident or world.scope.only_rescues:
         return
     world.inspect_issuers()
     issuers = world.issuers
@@ -108,6 +109,8 @@ def build_disk_job(world: World) -> disk_enrolment.DiskEnrolment:
 
 def report(world: World) -> Iterator[Event]:
     """End a task: record the keys for the status, and then compare them with the vault and with the other hosts."""
+    if world.scope.only_rescues:
+        return
     is_first = not world.history.of(HOST, Step.REPORT)
     if world.scope.renews:
         own_cas.announce(world)

@@ -25,6 +25,7 @@ from . import (
     facts,
     finding,
     host_steps,
+    outages,
     predictions,
     removals,
     renewals,
@@ -71,9 +72,11 @@ def advance(world: World) -> None:
     if not world.history.of(HOST, Step.FIND):  # before the host is contacted, since it may be down
         _attempt(world, partial(host_steps.renew_crls, world))
     _attempt(world, partial(finding.find, world))
+    outages.remember(world, is_final=False)
     while take_step(world):
         pass
     _attempt(world, partial(host_steps.report, world))
+    outages.remember(world, is_final=True)
 
 
 def take_step(world: World) -> bool:

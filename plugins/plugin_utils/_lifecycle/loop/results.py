@@ -26,6 +26,10 @@ if TYPE_CHECKING:
     from ..provisioning.pass_results import ArchivedValues, CertifiedValues, GeneratedValues, RequestedValues
 
 
+#: How the error of one key may begin, and how that reads for several.
+_OPENINGS = {"No certificate for {}: ": "No certificate for {}: ", "{} was not generated: ": "{} were not generated: "}
+
+
 class OutcomeRow(TypedDict, total=False):
     """What a run has done with one key. The first three members are always present; the others are ``Details``."""
 
@@ -114,9 +118,24 @@ def fold(history: History, scope: Scope) -> tuple[KeyValues, Failure | None]:
 def _join_failures(of_host: Failure | None, errors: Mapping[str, ErrorRow], general: list[Failure]) -> Failure | None:
     """Return one failure. Lost keys come last, because their message ends with a command."""
     lost = {key: error for key, error in errors.items() if error["class"] == KeyLost.__name__}
-    others = {key: error for key, error in errors.items() if key not in lost}
+    others = _share_causes({key: error for key, error in errors.items() if key not in lost})
     parts = [of_host, Failure.of_keys(others) if others else None, *general, Failure.of_keys(lost) if lost else None]
     return Failure.join([part for part in parts if part])
+
+
+def _share_causes(errors: Mapping[str, ErrorRow]) -> dict[str, ErrorRow]:
+    """Return the errors with one message for all keys that lack the same thing for the same cause."""
+    keys_by_cause: dict[tuple[str, str], list[str]] = {}
+    for key, error in errors.items():
+        for of_one, of_several in _OPENINGS.items():
+            opening, _, cause = error["message"].partition(of_one.format(key))
+            if cause and not opening:
+                keys_by_cause.setdefault((of_several, cause), []).append(key)
+    shared = dict(errors)
+    for (opening, cause), keys in keys_by_cause.items():
+        for key in keys if len(keys) > 1 else ():
+            shared[key] = {**errors[key], "message": opening.format(", ".join(keys)) + cause}
+    return shared
 
 
 def read_outcome(history: History, key: str) -> str:

@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
 from ....module_utils._base.errors import CertificateRefused
@@ -24,6 +24,7 @@ from ..._state.ledger.held_request import HeldRequest
 from ..._state.vault.contract import Vault
 from ..._state.vault.open import EmptyVault
 from ..provisioning import first_pass, issuer_upkeep
+from ..rotation.planned_keys import PlannedKey
 from ..rotation.rotation_rows import CheckedRow
 from . import facts, results, table
 from .history import Step
@@ -61,9 +62,7 @@ def _record(world: World, vault: Vault) -> ObservedKeys:
     host = world.host
     is_first = bool(world.list_new_events(Step.DESCRIBE))
     if is_first and world.scope.keeps_up:  # so that a later run finds out what became of a key that left the inventory
-        provided = [
-            item for item in world.items.upkeep_lists["private_key"] if world.history.of(item["key"], Step.PROVIDE)
-        ]
+        provided = [item for item in world.items.upkeep_lists["private_key"] if item["key"] in world.planned]
         paths = first_pass.list_certificate_paths(provided)
         managed_keys.record(vault, host.name, {key: path for key, path in paths.items() if not _is_successor(key)})
 
@@ -95,6 +94,18 @@ def _list_generated(world: World) -> set[str]:
     rows = results.merge_rows(world.list_new_events())["generated"]
     created = [row["key"] for row in rows if row["action"] == "created" and row["key"] in world.items.rotated]
     return {key for key in created if world.items.rotated[key]["certificate"]}
+
+
+def store_unknown_certificates(world: World, planned: Iterable[PlannedKey]) -> None:
+    """Store the certificates that are about to be replaced and that the status lacks, as after an outage."""
+    vault = world.host.vault
+    if vault is None or isinstance(vault, EmptyVault) or world.host.check_mode:
+        return
+    for key in planned:
+        certificate = _read_certificate(key.row)
+        known = observed_standing.find_key(vault, world.host.name, key.key).certificate if certificate else None
+        if certificate and known and known.digest != certificate.digest:
+            _store_certificate(world, key.row)
 
 
 def is_rolled_back(world: World, row: CheckedRow) -> bool:

@@ -89,6 +89,9 @@ def list_route(facts: Facts, scope: Scope) -> list[Move]:
     agree = [move(Step.AGREE, Place.SUCCESSOR)] if facts.is_shared else []
     finish = [move(Step.FINISH)] if facts.can_finish else []
 
+    if scope.only_rescues:
+        return [renew, move(Step.JUDGE)]
+
     routes: dict[State, tuple[list[Move], list[Move]]] = {
         State.ABSENT: ([protect], []),
         State.PATTERN: ([archive], []),

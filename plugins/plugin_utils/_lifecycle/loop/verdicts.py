@@ -49,15 +49,15 @@ def judge(world: World, moves: Sequence[Move]) -> Iterator[Event]:
     for move in moves:
         planned = world.planned.get(move.key)
         verdict = _Verdict()
-        if planned and world.scope.renews:
+        if planned and world.scope.renews and not world.scope.only_rescues:
             verdict = _judge(world, planned, facts.is_new(world, planned, generated))
             if planned.row["key_id"]:
                 verdict.details["not_after"] = world.inspections.rows[move.key]["not_after"]
-        elif planned:
+        elif planned and not world.scope.renews:
             left_out.report_renewal(world, planned)
         error = verdict.problem.build_row() if verdict.problem else None
         events.append(Event(move, error=error, stops=True, details=verdict.details))
-    if world.scope.renews:
+    if world.scope.renews and not world.scope.only_rescues:
         order_records.update(world, events)
     yield from events
 

@@ -35,7 +35,7 @@ from ..operations.batch_steps import Inspection
 from ..provisioning import ca_order, issuer_upkeep, unreloadable_units
 from ..provisioning.issuer_upkeep import Upkeep
 from ..rotation import planned_keys, rotation_peers
-from ..rotation.actions import SCOPES
+from ..rotation.actions import OUTAGE, SCOPES
 from ..rotation.planned_keys import InspectedKey, PlannedKey
 from ..rotation.rotation_inspections import InspectionReport, Inspections
 from ..rotation.rotation_items import RotationItems
@@ -93,7 +93,7 @@ class World:
         self.criteria = criteria
         self.history = history
         self.start = len(history.events)
-        self.scope = SCOPES[task.params["scope"]]
+        self.scope = OUTAGE if task.params["outage"] else SCOPES[task.params["scope"]]
         self.items = RotationItems(task.params, declared, task.host)
         disks = [] if history.of(HOST, Step.ENROL) else self.list_disks()
         self.connection = BatchConnection(task.send, disks, lambda: self.items.archive_settings)

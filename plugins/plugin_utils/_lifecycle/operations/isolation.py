@@ -13,6 +13,8 @@ After a token's error the list is split by store. The run does not repeat a reje
 
 from __future__ import annotations
 
+import os
+import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial, reduce
@@ -60,12 +62,15 @@ def run_isolated[OutcomeT: Outcome[Any], ItemT: Mapping[str, Any]](
     items: Sequence[ItemT],
     work: Callable[[Sequence[ItemT]], OutcomeT],
     fatal: ErrorClasses = HOST_WIDE,
+    unsplit: ErrorClasses = (),
 ) -> Isolated[OutcomeT]:
     """Call ``work`` for the items, and again for parts of them if it fails. Without items, it is skipped.
 
     Args:
         kind: The class of its outcome.
         fatal: The errors that stop all keys. So does a failure without an error class, such as a killed module's.
+        unsplit: The errors that may be a conflict between items, which a part of the list would act on unnoticed.
+            They fail the keys that they name, or else all.
     """
     if not items:
         return Isolated(kind(is_skipped=True))
@@ -87,6 +92,8 @@ def run_isolated[OutcomeT: Outcome[Any], ItemT: Mapping[str, Any]](
             return Isolated(_combine(attempts, [failure, *failures]), errors, is_fatal=True)
 
         blamed = _blame(outcome, failure, batch)
+        if not blamed and failure.is_any_of(*unsplit):
+            blamed = dict.fromkeys(_select_named(failure, batch), failure.build_row())
         if not blamed:
             batches += reversed(_split(failure, batch))
             was_split = True
@@ -173,6 +180,13 @@ def _blame[ItemT: Mapping[str, Any]](
         if row.get("refusal") and row["key"] in keys:
             refusals[row["key"]] = row["refusal"]
     return refusals
+
+
+def _select_named(failure: Failure, batch: Sequence[Mapping[str, Any]]) -> list[str]:
+    """Return the keys that a failure names, with those in the same files; all keys if it names none."""
+    files = {item["key"]: os.path.normpath(KeyLocation.parse(item["key"]).file or item["key"]) for item in batch}
+    named = {file for key, file in files.items() if re.search(rf"{re.escape(key)}(?![\w-]|\.\w)", failure.message)}
+    return [key for key, file in files.items() if file in named or not named]
 
 
 def _combine[OutcomeT: Outcome[Any]](attempts: Sequence[OutcomeT], failures: Sequence[Failure]) -> OutcomeT:

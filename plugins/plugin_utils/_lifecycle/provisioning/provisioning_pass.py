@@ -26,7 +26,7 @@ from typing import Any
 
 from ....module_utils._base import messages
 from ....module_utils._base.algorithms import is_kem
-from ....module_utils._base.errors import FileMissing, KeyopsError, MissingLibrary, Refusal
+from ....module_utils._base.errors import FileMissing, KeyopsError, MissingLibrary, OptionError, Refusal
 from ....module_utils._base.formats import age_locations
 from ....module_utils._base.locations.location import KeyLocation, can_be_shared
 from ....module_utils._protocol import csr, key_archive, key_certificate, private_key
@@ -269,7 +269,7 @@ class ProvisioningPass:
         def generate(items: Sequence[private_key.KeyItem]) -> Outcome[private_key.Row]:
             return generation.generate(self._build_generation(items, refusals))
 
-        return isolation.run_isolated(Outcome, self._items["private_key"], generate, fatal)
+        return isolation.run_isolated(Outcome, self._items["private_key"], generate, fatal, unsplit=(OptionError,))
 
     def _build_generation(
         self, items: Sequence[private_key.KeyItem], refusals: Mapping[str, KeyopsError]

@@ -38,12 +38,14 @@ class Scope:
         renews: It renews and replaces what is due, and with that looks after CRLs, old keys and disk keys.
         regenerates: The option ``regenerate`` may replace a key without a rotation.
         has_partial_lists: Several roles may each pass their own items, so a key without one may be another call's.
+        only_rescues: The vault does not answer, so overdue certificates are renewed, and nothing else is done.
     """
 
     keeps_up: bool
     renews: bool
     regenerates: bool = False
     has_partial_lists: bool = False
+    only_rescues: bool = False
 
 
 SCOPES = {
@@ -51,6 +53,8 @@ SCOPES = {
     "provision": Scope(keeps_up=True, renews=False, regenerates=True),
     "rotate": Scope(keeps_up=False, renews=True),
 }
+#: It replaces the role's scope in a call with the option ``outage``.
+OUTAGE = Scope(keeps_up=False, renews=True, only_rescues=True)
 
 
 @dataclass(frozen=True)

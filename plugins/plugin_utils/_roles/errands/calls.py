@@ -73,6 +73,7 @@ class ApplyOptions(RecordOptions, total=False):
     settling_time: object
     handlers: bool
     previous: list[dict[str, Any]]
+    outage: str
     trust_scope: str
     certify: Items
     archive: Items

@@ -57,14 +57,17 @@ class SignCsr(CaErrand["IssuedRow"]):
 
     Attributes:
         may_be_declared: Whether the run should have created the CA if the inventory declares it.
+        lacks_vault: Whether the vault does not answer.
     """
 
     csr: str
     is_renewal: bool
     may_be_declared: bool
+    lacks_vault: bool = False
 
     @classmethod
     def perform(cls, errands: Sequence[SignCsr], supplies: Supplies) -> Sequence[Answer[IssuedRow]]:
+        from ..._certificates import revocation_notes
         from ..._tasks import signed_certificates
 
         play = supplies.play
@@ -79,7 +82,11 @@ class SignCsr(CaErrand["IssuedRow"]):
         if "policy" in supplies.options:
             settings["policy"] = supplies.options["policy"]
         entry = partial(signed_certificates.run_at_declared_ca, play) if errands[0].may_be_declared else None
-        result = supplies.call(calls.SIGN, options, settings, entry, fails_if_unreachable=True)
+        lacks_vault = errands[0].lacks_vault
+        if lacks_vault:
+            settings.pop("vault", None)
+        with revocation_notes.withhold_crls(lacks_vault):
+            result = supplies.call(calls.SIGN, options, settings, entry, fails_if_unreachable=True)
 
         rows = dict(zip(csrs, result.values.get("results") or (), strict=False))
         failure = result.failure or Failure()

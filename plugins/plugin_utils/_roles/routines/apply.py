@@ -10,6 +10,7 @@
 4. On a station, have the CRLs renewed that its delivered certificates need.
 5. Publish and check the issuers' CRLs (published_crls.py). One host does that for all that have the same issuer.
 
+If the vault stops answering, the overdue certificates are renewed without it (outage.py).
 Only the journal resumes the routine: its replay rebuilds the history.
 """
 
@@ -34,7 +35,7 @@ from ..._lifecycle.loop.details import Details
 from ..._lifecycle.loop.history import HOST, LEAF, SHARED, Event, History, Move, Step
 from ..._lifecycle.rotation.actions import SCOPES
 from ..errands import calls, order
-from . import crls, published_crls, role_calls, services, waits
+from . import crls, outage, published_crls, role_calls, services, waits
 from .apply_inputs import Inputs
 from .routine import Routine
 from .run import Run, Stopped
@@ -58,7 +59,9 @@ class Apply(Routine[Inputs]):
         self._scope = SCOPES[self.name]
         self._declared = declarations.read_leniently(self._options["keys"])  # applied_keys refuses anything else
         self._history = History()
-        self._waits = waits.Waits(run, self._options, self._declared, self._history)
+        settings = services.Settings(self._issuer, "notify_tasks" in self._options, self._options.get("settling_time"))
+        self._services = services.Services(run, self._declared, settings)
+        self._waits = waits.Waits(run, self._options, self._declared, self._history, self._services)
         self._has_trust_files = any(item.has_trust_files for item in self._declared)
         self._is_incident = bool(self._options.get("compromised"))
         # In an incident, the search of the host reports it.
@@ -69,7 +72,7 @@ class Apply(Routine[Inputs]):
 
     def proceed(self) -> None:
         options = self._options
-        self._waits.services.has_handler = options["handlers"] = self.run.has_listener()
+        self._services.has_handler = options["handlers"] = self.run.has_listener()
         if "earlier_result" in self.inputs:
             self._continue_after_batches()
             return
@@ -87,13 +90,14 @@ class Apply(Routine[Inputs]):
             options["trust_scope"] = services.name_trust_scope(self.run, waits.TRUST_CALLER)
 
         try:
-            self._call()  # 2
+            self._call(self._options, self._history)  # 2
             self._take_waits()  # 3
             self._renew_delivered_crls()  # 4
         except HostUnreachable:
             self._serve_other_hosts(is_down=True)
             raise
         if failure := results.find_host_failure(self._history):
+            self._renew_without_vault(failure)
             self._serve_other_hosts(is_down=failure.error_class == HostError.__name__)  # as in a batch
             self._end_for_host_failure()
         else:
@@ -106,7 +110,7 @@ class Apply(Routine[Inputs]):
             **self._further_values,
             **values,
             "changed": self.run.has_changed,  # the result covers all tasks of the role
-            "services": self._waits.services.describe(),
+            "services": self._services.describe(),
             **failures.defer([failure, self._unreadable]),
         }
         if self._scope.keeps_up:
@@ -133,14 +137,31 @@ class Apply(Routine[Inputs]):
     def _issuer(self) -> object:
         return self._options.get("issuer")
 
-    def _call(self) -> None:
-        """Call applied_keys, and add its events to the history."""
-        options: calls.ApplyOptions = {**self._options, "previous": history.dump(self._history.events)}
-        result = self.run.call(calls.APPLY, options, duty="archiver")
-        self._history.add(history.load(result.values.pop("_events", ())))
+    def _call(self, options: calls.ApplyOptions, events: History) -> None:
+        """Call applied_keys, and add its events to a history."""
+        result = self.run.call(calls.APPLY, {**options, "previous": history.dump(events.events)}, duty="archiver")
+        events.add(history.load(result.values.pop("_events", ())))
         self._further_values.update(result.values)
         if result.failure:
-            self._history.add([results.stop_host(result.failure)])
+            events.add([results.stop_host(result.failure)])
+
+    def _renew_without_vault(self, failure: Failure) -> None:
+        """Follow a history of its own in which only overdue certificates are renewed, and add what that has done."""
+        options = outage.select_options(self.run, self._options, failure) if self._scope.renews else None
+        if options is None:
+            return
+        events = History()
+        own_waits = waits.Waits(self.run, options, self._declared, events, self._services)
+        self.run.lacks_vault = True
+        with contextlib.suppress(HostUnreachable):  # the run has failed for the vault, which the other hosts report too
+            self._call(options, events)
+            while moves := table.choose(events):
+                events.add(own_waits.take(moves, is_last=False))
+                if any(map(events.is_open, events.list_keys())):
+                    self._call(options, events)
+        self.run.lacks_vault = False
+        renewed = {event.move.key for event in events.events if event.move.step is Step.PROVIDE} - {HOST}
+        self._history.add(event for event in events.events if event.move.key in renewed or event.stops_host)
 
     def _take_waits(self) -> None:
         """Take the waits in their order, each followed by a call if that lets any key go on."""
@@ -152,7 +173,7 @@ class Apply(Routine[Inputs]):
             self._history.add(events)
             has_waited = any(event.reopens or event.move.step not in _OWED_BY_INVENTORY for event in events)
             if has_waited and self._has_open_work():
-                self._call()
+                self._call(self._options, self._history)
 
     def _list_owed_by_inventory(self) -> list[Move]:
         owed = self._waits.list_asks(set(self._history.list_keys()))

@@ -156,11 +156,12 @@ class Certification:
         errand = kinds.SignCsr(
             host=str(settings.get("host") or ""),
             label=f"sign with {settings['certificate']}",
-            batch=row["batch"],
+            batch=f"{row['batch']} without vault" if self._run.lacks_vault else row["batch"],
             position=order.csr.position,
             csr=row["request"] or "",
             is_renewal=bool(row.get("is_renewal")),
             may_be_declared=self._creates_cas,
+            lacks_vault=self._run.lacks_vault,
         )
         return self._run.send(errand)
 

@@ -76,6 +76,7 @@ class Run:
         scope: A name that only the hosts in the same run of the same routine share.
         has_changed: Whether any call so far has made a change, in this task or an earlier one.
         owes_notification: See ``Pause``. It applies to the next waits.
+        lacks_vault: The vault does not answer, so the next calls and errands do without it.
     """
 
     def __init__(self, play: PlayAccess, common_options: Mapping[str, Any], journal: Journal, scope: str) -> None:
@@ -84,6 +85,7 @@ class Run:
         self.scope = scope
         self.has_changed = False
         self.owes_notification = False
+        self.lacks_vault = False
         self._common_options = common_options
         self._journal = journal
         self._position = 0
@@ -112,7 +114,7 @@ class Run:
         def run_module() -> TaskResult:
             shared = {name: self._common_options[name] for name in call.common if name in self._common_options}
             try:
-                vault = self.play.select_vault(duty) if duty else {}
+                vault = self.play.select_vault(duty) if duty and not self.lacks_vault else {}
             except OptionError as error:
                 return {"changed": False, "failed": True, **Failure.of_error(error).dump()}
             try:

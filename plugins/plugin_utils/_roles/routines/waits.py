@@ -46,11 +46,15 @@ class Waits:
     """The waits of one host."""
 
     def __init__(
-        self, run: Run, options: calls.ApplyOptions, declared: Sequence[Declaration], history: History
+        self,
+        run: Run,
+        options: calls.ApplyOptions,
+        declared: Sequence[Declaration],
+        history: History,
+        host_services: services.Services,
     ) -> None:
         """Prepare for the events in ``history``, which the caller extends."""
-        settings = services.Settings(options.get("issuer"), "notify_tasks" in options, options.get("settling_time"))
-        self.services = services.Services(run, declared, settings)
+        self.services = host_services
         self._run = run
         self._options = options
         self._scope = SCOPES[options["scope"]]

@@ -212,7 +212,7 @@ def test_provisioning_generates_no_key_whose_certificate_it_could_not_store(site
     for check_mode in (True, False, False):
         with pytest.raises(KeyopsError, match="the directory does not exist") as raised:
             site.provision(good, bad, check_mode=check_mode)
-        assert raised.value.result["failed_keys"] == [bad["key"]]
+        assert list(raised.value.result["outcomes"]) == [bad["key"]]
     assert (site.list_files(), site.count_issued()) == (["good.csr", "good.key", "good.pem"], 1)
 
 
