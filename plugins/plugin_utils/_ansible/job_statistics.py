@@ -286,6 +286,7 @@ def _list_failed_in_step(result: Mapping[str, Any]) -> list[str]:
     """Return the keys and disks that have failed or are lost according to a step."""
     outcomes = _get_mapping(result, "outcomes")
     keys = [str(key) for key in outcomes if _get_mapping(outcomes, key).get("outcome") == "failed"]
+    keys += _list_names(_get_mapping(result, "services"), "errors")
     return keys + _list_failed_disks(result.get("disks"))
 
 

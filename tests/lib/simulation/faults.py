@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The faults of one run: a kill, a full disk, a second run, an outage, a typing error or an unusable token."""
+"""The faults of one run: a kill, a full disk, a second run, an outage, an obstacle, a typo or an unusable token."""
 
 from __future__ import annotations
 
@@ -21,9 +21,10 @@ from faults import durable_steps
 from hsm import in_process
 from hsm.tokens import SOFTHSM
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import VaultUnavailable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.disks import cryptsetup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
-from simulation import services, token_reader
+from simulation import obstacles, services, token_reader
 from simulation.player.runs import Outcome, Run, Site
 from simulation.world import World
 
@@ -33,6 +34,7 @@ Play = Callable[[Site, Run], Outcome]
 _DURABLE_WRITES = (*durable_steps.DURABLE_WRITES, (services.Manager, "load"), (cryptsetup, "change_header"))
 TYPOS = ("vault", "key", "name", "service", "host")
 OUTAGES = ("services", "ca")
+VAULT_DOWN = "the vault does not answer"
 TOKEN_FAULTS = ("absent", "wrong_pin")
 _WRONG_PIN = "last-year's-pin"
 
@@ -42,10 +44,10 @@ class Fault:
     """One fault of one run.
 
     Attributes:
-        kind: ``kill``, ``full_disk``, ``second_run``, ``outage``, ``typo``, ``token``, or ``token_kill`` for a kill
-            that counts only the steps on tokens.
-        detail: The number of the write or host call at which it happens, or one of ``OUTAGES``, ``TYPOS`` or
-            ``TOKEN_FAULTS``.
+        kind: ``kill``, ``full_disk``, ``vault_down``, ``second_run``, ``outage``, ``obstacle``, ``typo``, ``token``,
+            or ``token_kill`` for a kill that counts only the steps on tokens.
+        detail: The number of the write, vault request or host call at which it happens, or one of ``OUTAGES``,
+            ``obstacles.ALL``, ``TYPOS`` or ``TOKEN_FAULTS``.
         has_struck: Whether the run has got that far.
         rejected_pins: By the label of each token, how often it has rejected a PIN.
     """
@@ -65,6 +67,12 @@ class Fault:
             self.has_struck = True
             with _fail_services(world) if self.detail == "services" else _stop_ca(world):
                 return play(world.build_site(), run)
+        if self.kind == "obstacle":
+            self.has_struck = True
+            with obstacles.place(self.detail, world, site) as obstructed:
+                return play(obstructed, run)
+        if self.kind == "vault_down":
+            return self._play_with_vault_down(play, site, run)
         if self.kind == "token":
             self.has_struck = True
             if self.detail == "wrong_pin":
@@ -118,6 +126,25 @@ class Fault:
         with contextlib.ExitStack() as patches:
             patches.enter_context(mock.patch.object(os, "write", write))
             patches.enter_context(mock.patch.object(SqliteVault, "_create", create))
+            return play(site, run)
+
+    def _play_with_vault_down(self, play: Play, site: Site, run: Run) -> Outcome:
+        """Run while the vault stops answering. From then on, every request fails."""
+        requests = itertools.count(1)
+
+        def fail_from_then_on(answer: Callable) -> Callable:
+            def request(*arguments: object, **options: object) -> object:
+                self.has_struck |= next(requests) == self.detail
+                if self.has_struck:
+                    raise VaultUnavailable(VAULT_DOWN)
+                return answer(*arguments, **options)
+
+            return request
+
+        names = ("_create", "_exists", "_list", "_read")
+        with mock.patch.multiple(
+            SqliteVault, **{name: fail_from_then_on(getattr(SqliteVault, name)) for name in names}
+        ):
             return play(site, run)
 
     def _play_with_second_run(self, play: Play, site: Site, run: Run) -> Outcome:

@@ -198,6 +198,8 @@ PROMISES: dict[Harm, tuple[str, ...]] = {
         # A run changes something needlessly. If the change does harm, another promise fails first.
         "6: --check changes",
         "6: repetition changes",
+        # A run fails, but lets a certificate expire that it could have renewed.
+        "overdue: not renewed",
         # A run does needless or untidy work, which touches no private key.
         "3: overlap",
         "apply: ordered twice",

@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 from simulation import pki
-from simulation.checks import merges, secrets, staff, tokens
+from simulation.checks import merges, overdue, secrets, staff, tokens
 from simulation.checks.transition import Transition
 from simulation.vault_facts import RECOVERABILITY
 
@@ -18,6 +18,7 @@ def record(step: Transition) -> None:
     if not (step.fault and step.fault.has_struck):  # the vault is told after the CA
         told.revocations.update(step.after.revoked - step.before.revoked)
     _record_stopped_services(step)
+    overdue.record_good_standing(step)
     _record_token_users(step)
     if step.is_success_of("provision"):
         _record_declared_keys(step)

@@ -260,6 +260,8 @@ class Ledger:
         self.chainless_files: set[bytes] = set()
         self.lost_token_keys: dict[tuple[Token, str], Key] = {}
         self.token_users: dict[tuple[Token, str], set[str]] = {}
+        #: The pairs of a controller and the ID of a key that it must renew without the vault (checks/overdue.py).
+        self.good_standing: set[tuple[str, str]] = set()
         self.rollbacks: list[Rollback] = []
         self.mesh_chains: list[bytes] = []
         self.people_chains: dict[int, bytes] = {}

@@ -16,7 +16,7 @@ from pathlib import Path
 from unittest import mock
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
-from simulation import checks, faults, knowledge, locations, order_book, pki, speedups
+from simulation import checks, faults, knowledge, locations, obstacles, order_book, pki, speedups
 from simulation.checks import repetition
 from simulation.checks.messages import StatusCheck
 from simulation.checks.transition import Transition
@@ -45,11 +45,18 @@ class Manner:
     @classmethod
     def choose(cls, choices: Choices, max_kill: int = 140) -> Manner:
         """Choose at most one of the faults, or else whether to preview and repeat the run."""
-        for kind, maximum, probability in (("kill", max_kill, 0.16), ("full_disk", 60, 0.05), ("second_run", 16, 0.05)):
+        counted = (
+            ("kill", max_kill, 0.16),
+            ("full_disk", 60, 0.05),
+            ("second_run", 16, 0.05),
+            ("vault_down", 150, 0.04),
+        )
+        for kind, maximum, probability in counted:
             number = choices.maybe_number(kind, maximum, probability)
             if number:
                 return cls(Fault(kind, number))
-        for kind, details, probability in (("typo", faults.TYPOS, 0.07), ("outage", faults.OUTAGES, 0.1)):
+        named = (("typo", faults.TYPOS, 0.07), ("outage", faults.OUTAGES, 0.1), ("obstacle", obstacles.ALL, 0.06))
+        for kind, details, probability in named:
             detail = choices.maybe(kind, details, probability)
             if detail:
                 return cls(Fault(kind, detail))

@@ -13,6 +13,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
 from simulation import locations, pki
+from simulation.checks import overdue
 from simulation.checks.transition import Transition, require
 from simulation.hosts import Host, is_self_signed
 from simulation.ledger import State
@@ -43,10 +44,16 @@ def check_vanished_keys_are_not_replaced(step: Transition) -> Iterator[str]:
             continue
         key = step.after.find_key(item["key"])
         is_new = key is not None and all(copy.key is not key for copy in step.before.copies)
-        if is_new and step.run.variables.get("keyops_apply_recover") and step.before.vault.is_archived(key.key_id):
+        # The same run may replace the recovered key for a reason of its own, and then keeps it as a predecessor.
+        vanished_id = pki.compute_key_id(certificate.public_key())
+        is_back = any(
+            copy.key.key_id == vanished_id and copy.path.startswith(item["key"]) for copy in step.after.copies
+        )
+        is_recovered = is_new and (is_back or step.before.vault.is_archived(key.key_id))
+        if is_recovered and step.run.variables.get("keyops_apply_recover"):
             yield "a vanished key is recovered"
             continue
-        is_banned = step.before.vault.has(f"freezes/ban/{pki.compute_key_id(certificate.public_key())}")
+        is_banned = step.before.vault.has(f"freezes/ban/{vanished_id}")
         is_requested = item.get("lost") == "replace" or is_banned
         require(is_requested or not is_new, "1: lost key replaced", f"{item['key']} on {host.name}")
         yield f"a vanished key is {'replaced on request' if is_new else 'not replaced'}"
@@ -59,10 +66,15 @@ def check_certificates_are_ordered_once(step: Transition) -> Iterator[str]:
     items = [item for _host, item in _list_items(step) if "certificate" in item]
     orders = step.orders
 
-    require(len(orders) <= len(items), "apply: ordered twice", f"{len(orders)} for {len(items)} items")
+    # If the replacement of an overdue key fails after its order, the present key gets a certificate too.
+    is_rescue = not step.outcome.succeeded and any(overdue.is_overdue(step, step.before, item) for item in items)
+    allowed = 2 if is_rescue else 1
+    require(len(orders) <= allowed * len(items), "apply: ordered twice", f"{len(orders)} for {len(items)} items")
     declared = Counter(item.get("request", {}).get("subject") for item in items)
     for subject, count in Counter(order.subject.rfc4514_string() for order in orders).items():
-        require(count <= declared.get(subject, count), "apply: ordered twice", f"{count} orders for {subject}")
+        require(
+            count <= allowed * declared.get(subject, count), "apply: ordered twice", f"{count} orders for {subject}"
+        )
         yield "apply: a certificate is ordered once"
 
     if step.outcome.succeeded:

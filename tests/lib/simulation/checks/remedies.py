@@ -8,13 +8,18 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from simulation import faults, obstacles
 from simulation.checks import policy
 from simulation.checks.transition import Transition, require
 
 #: These show their remedies in a report, to which the failure only refers.
 _WITH_REPORT = ("agents", "status", "audit")
 #: By fault, how a message names it. These errors and the policy's refusals have no remedy for a program.
-_TOKEN_CAUSES = {"absent": "the library sees no token", "wrong_pin": "rejected this PIN"}
+_CAUSES = {
+    ("token", "absent"): "the library sees no token",
+    ("token", "wrong_pin"): "rejected this PIN",
+    ("obstacle", "mistaken_item"): obstacles.MISSPELT_OPTION,
+}
 
 
 def check_each_failure_has_a_remedy(step: Transition) -> Iterator[str]:
@@ -22,8 +27,8 @@ def check_each_failure_has_a_remedy(step: Transition) -> Iterator[str]:
     for failure in step.outcome.failures:
         if failure.get("unreachable"):
             continue
-        if policy.cites_a_rule(failure["msg"]) or _names_token_fault(step, failure["msg"]):
-            yield "7: a failure names its rule or its token's fault"
+        if policy.cites_a_rule(failure["msg"]) or _names_fault(step, failure["msg"]):
+            yield "7: a failure names its rule or its fault"
             continue
         remedies = step.outcome.remedies
         if step.run.playbook not in _WITH_REPORT:
@@ -32,5 +37,8 @@ def check_each_failure_has_a_remedy(step: Transition) -> Iterator[str]:
         yield "7: a failure has a remedy"
 
 
-def _names_token_fault(step: Transition, message: str) -> bool:
-    return step.fault is not None and step.fault.kind == "token" and _TOKEN_CAUSES[step.fault.detail] in message
+def _names_fault(step: Transition, message: str) -> bool:
+    if step.fault is None:
+        return False
+    cause = _CAUSES.get((step.fault.kind, step.fault.detail), faults.VAULT_DOWN)
+    return cause in message

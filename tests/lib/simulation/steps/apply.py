@@ -9,9 +9,10 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 
-from simulation import hosts
+from simulation import hosts, obstacles
 from simulation.checks.transition import require
 from simulation.choices import Choices
+from simulation.faults import Fault
 from simulation.hosts import Host
 from simulation.player.runs import Run, describe_scheduled_run
 from simulation.runner import Manner, Simulation
@@ -44,6 +45,17 @@ def edit_and_apply(simulation: Simulation, choices: Choices) -> None:
     if switched:
         del host.items[switched]["issuer"]
     chosen.run()
+
+
+@step("routine", weight=2)
+def apply_when_overdue(simulation: Simulation, choices: Choices) -> None:
+    """Apply, miss the runs until the certificates are overdue, and apply again while something else is broken."""
+    request = choices.maybe_number("vault_down", 120, 0.3)
+    fault = Fault("vault_down", request) if request else Fault("obstacle", choices.one("obstacle", obstacles.ALL))
+    command = Run("apply", skips_roles=True)
+    simulation.run(command)
+    simulation.world.clock.advance(days=80)
+    simulation.run(command, Manner(fault))
 
 
 @step("routine", weight=1.5)

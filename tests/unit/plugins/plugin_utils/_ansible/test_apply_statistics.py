@@ -37,10 +37,7 @@ def test_the_keys_of_all_calls_are_reported() -> None:
     "failure",
     [
         rotation("/shop", "failed"),
-        {"failed_keys": ["/shop"]},
-        {"generated": {"lost_keys": {"/shop": "its ID"}}},
-        {"archived": {"lost_keys": {"/shop": "its ID"}}},
-        {"uncertified": {"/shop": "The CA is down"}},
+        {"outcomes": {"/shop": {"outcome": "failed"}}},
         {"services": {"errors": {"/shop": {}}}, **rotation("/shop", "renewed")},
     ],
 )
@@ -56,7 +53,7 @@ def test_a_later_call_hides_no_failed_key(failure: dict) -> None:
     [({"is_resumed": True, **rotation("/a", "rotated")}, []), ({"unreachable": True}, ["web"])],
 )
 def test_a_key_has_failed_unless_its_call_finishes_it(last: dict, failed_hosts: list[str]) -> None:
-    first = {"results": [{"key": "/a", "state": "due"}], "progress": {"requests": {"resumes": True}}}
+    first = {"_unfinished": ["/a"]}
     statistics, calls = follow({**first, "outcomes": {}, "expires": {"/a": None}}, last)
     assert list(statistics.failed_keys) == calls["failed_hosts"] == failed_hosts
 
@@ -69,7 +66,7 @@ def test_the_archived_keys_count_once_for_each_call() -> None:
 
 
 def test_a_failed_key_that_the_renewals_skip_has_a_row() -> None:
-    statistics, _calls = follow({"failed_keys": ["/shop"], **rotation("/blog")})
+    statistics, _calls = follow({**rotation("/blog"), "outcomes": {"/shop": {"outcome": "failed"}}})
     assert statistics.rotation["web"]["/shop"] == {"outcome": "failed", "expires": None, "is_masked": False}
 
 

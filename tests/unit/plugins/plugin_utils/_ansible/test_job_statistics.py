@@ -148,7 +148,7 @@ def test_the_keys_of_a_failed_task_are_named() -> None:
     failure = {"failed": True, "results": rows, "lost_keys": {"/lost": DIGEST}}
     statistics.take_keys("skips", ARCHIVE, {"results": rows}, False)
     statistics.take_keys("mail", ARCHIVE, {"results": [{"ansible_loop_var": "item", **failure}]}, False)
-    statistics.take_keys("web", PROVISION, {"failed": True, "failed_keys": ["/a"]}, False)
+    statistics.take_keys("web", PROVISION, {"failed": True, "outcomes": {"/a": {"outcome": "failed"}}}, False)
     assert statistics.failed_keys == {"mail": ["/lost", "/refused"], "web": ["/a"]}
 
 
@@ -188,7 +188,7 @@ def test_the_last_totals_of_a_station_count() -> None:
 
 def test_a_rotation_hides_no_failure_of_a_provisioning() -> None:
     statistics = Statistics()
-    statistics.take_keys("web", PROVISION, {"failed_keys": ["/a"]}, False)
+    statistics.take_keys("web", PROVISION, {"outcomes": {"/a": {"outcome": "failed"}}}, False)
     statistics.take_keys("web", ROTATE, {"outcomes": {}, "expires": {"/a": None}}, False)
     assert statistics.failed_keys == {"web": ["/a"]}
     assert statistics.rotation["web"]["/a"]["outcome"] == "failed"
@@ -198,20 +198,12 @@ def test_a_rotation_that_does_not_end_has_failed() -> None:
     rows = [{"key": "/due", "state": "due"}, {"key": "/idle", "state": "current"}]
     result = {"results": rows, "outcomes": {}, "expires": {"/due": None, "/idle": None}}
     statistics = Statistics()
-    statistics.take_keys("web", ROTATE, {**result, "progress": {"requests": {"resumes": True}}}, False)
+    statistics.take_keys("web", ROTATE, {**result, "_unfinished": ["/due"]}, False)
     assert statistics.failed_keys == {"web": ["/due"]}
 
     last = {**result, "outcomes": {"/due": {"outcome": "rotated"}}, "is_resumed": True}
     statistics.take_keys("web", ROTATE, last, False)
     assert statistics.failed_keys == {}
-
-
-def test_a_key_whose_services_await_their_notification_is_not_unchanged():
-    result = {"results": [], "outcomes": {}, "expires": {"/served": None, "/idle": None}}
-    progress = {"requests": {"resumes": True, "served": ["/served"]}}
-    statistics = Statistics()
-    statistics.take_keys("web", ROTATE, {**result, "progress": progress}, False)
-    assert statistics.failed_keys == {"web": ["/served"]}
 
 
 def test_a_key_fails_if_its_service_does_after_the_rotation():
