@@ -22,8 +22,8 @@ description:
     O(keys[].usage) is V(authentication) and its certificate is limited to C(serverAuth) or C(clientAuth). Other keys
     need PKCS#8 for their usage mark, and get a warning.
   - If the path of the certificate or CSR is a symbolic link, its target is replaced. The switch is refused if another
-    user could redirect that link, if the key or certificate has other hard links, or if every user can read the key
-    and O(keys[].mode) is not set.
+    user could redirect that link, if one of the files is a mount point, if the key or certificate has other hard links
+    and the key is not banned, or if every user can read the key and O(keys[].mode) is not set.
   - Apart from that, files are only renamed, and each rename is durable. An interrupted run leaves the old key, the new
     key, or both, and the next run completes the switch.
   - A switch is reported as changed until O(state=announced) confirms that the services have loaded the new key. If a

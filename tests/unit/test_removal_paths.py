@@ -33,7 +33,7 @@ DESTRUCTIVE = re.compile(
         (safe_files|posix_files|windows_files|_file_system)\.(remove|replace|replace_all) | windows_api\.move
         | os\.(remove|removedirs|rename|renames|replace|truncate|ftruncate|O_TRUNC)
         | shutil\.(?!which$)\w+
-        | importing\.remove | rotation_files\.move | calls\.init_token
+        | in_place\.replace_all | importing\.remove | rotation_files\.move | calls\.init_token
         | destroy_object
     ) | .+\.(unlink|destroy|write_bytes|write_text) | (?!.*\buri\.).+\.rename""",
     re.VERBOSE,
@@ -139,6 +139,12 @@ SAFE = {
         "restore": "only certificates; a shared file keeps its key"
     },
     "module_utils/_lifecycle/certification/uninstalled_certificates.py": {"remove": STATE, "store": STATE},
+    "module_utils/_lifecycle/certification/in_place.py": {
+        "replace_all": PRIMITIVE,
+        "_overwrite": "a file that holds nothing but certificates, as compared on its open descriptor",
+        "_rewrite": STATE,
+        "_repair_from": STATE,
+    },
     "module_utils/_lifecycle/certification/certificate_copies.py": {"write": NO_KEY},
     "module_utils/_lifecycle/rotation/supplied_roots.py": {"add": STATE},
     "module_utils/_lifecycle/rotation/trust_files.py": {"_Update._write": NO_KEY, "_Update._keep_copy": STATE},

@@ -12,6 +12,10 @@ from .descriptions import ChainLink
 from .removal import EvidenceMessage
 from .step import Step
 
+#: Why a file cannot be replaced by renaming another.
+HARD_LINK = "hard_link"
+MOUNT_POINT = "mount_point"
+
 
 class AcmeServerOption(TypedDict):
     """The ACME server that provides renewal information."""
@@ -154,6 +158,8 @@ class InspectionRow(CurrentCertificate):
     obstacle: str | None
     #: There is an obstacle, but the key in use can still get a new certificate.
     can_renew_despite_obstacle: bool
+    #: ``HARD_LINK`` or ``MOUNT_POINT``, if the only obstacle is that a file of the pair cannot be renamed.
+    rename_obstacle: str | None
     #: Without an obstacle, why the successor is less usable than the key in use, and the text of the remedy.
     loss: str | None
     loss_remedy: str | None
@@ -216,7 +222,7 @@ class CertificateVerdict(TypedDict, total=False):
 
 
 class OldKeyFacts(TypedDict, total=False):
-    """What only the controller knows about the keys that a step may destroy."""
+    """What only the controller knows about the keys that a step may destroy, or replace despite a hard link."""
 
     bans: list[EvidenceMessage]
     #: The IDs of the CAs' keys, including those that only an issuer shows to be one.

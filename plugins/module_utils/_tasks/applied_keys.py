@@ -8,7 +8,8 @@ a new key must not be generated (new_keys.py), or if another run has intervened.
 
 A call that watches keys holds the rotation lock, and first compares their files with what the run's last call has left.
 If they differ, another run has overtaken this one. A run's first call only inspects, and needs no lock: its
-fingerprints are taken first, so the next call notices any change during the inspection.
+fingerprints are taken first, so the next call notices any change during the inspection. Before that, it completes
+any certificate that a killed run was writing in place (in_place.py).
 """
 
 from __future__ import annotations
@@ -25,6 +26,7 @@ from .._base.errors import KeyopsError
 from .._base.fs import presence, safe_files
 from .._base.host_task import AnyFlowResult, FlowResult, HostTask
 from .._base.locations.location import KeyLocation
+from .._lifecycle.certification import in_place
 from .._lifecycle.rotation import new_keys, rotation_lock
 from .._protocol import applied_keys as protocol
 from .._protocol.batch import BatchRequest, BatchStep, StepReply
@@ -99,6 +101,8 @@ def _run_batch(task: _Task) -> FlowResult[protocol.Reply, None]:
     reply = protocol.Reply(overtaken=[], fingerprints={}, replies=[], inspections=[], volumes=volumes)
 
     with rotation_lock.hold(state_dir, task.check_mode or is_first_call):
+        if is_first_call and not task.check_mode:
+            in_place.repair_all(state_dir)
         reply["fingerprints"] = _compute_fingerprints(watched, state_dir)
         for key in watched:
             if key["fingerprint"] not in (None, reply["fingerprints"][key["key"]]):

@@ -33,6 +33,7 @@ _DIRECTORIES = (
     "refused",
     "replaced",
     "requests",
+    "rewrites",
     "roots",
     "rotations",
     "agreed",

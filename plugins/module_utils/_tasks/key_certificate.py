@@ -10,6 +10,7 @@ Step ``look``: only certificates, CSRs and the answers of issuers leave the host
 Step ``write``: a file is replaced atomically, and only if it is unchanged since the inspection. Its old certificate is
 backed up first (installed_certificates.py). Refused certificates are stored, too (refused_certificates.py), and so are
 those that cannot be written (uninstalled_certificates.py). A token gets its copy first (stored_certificates.py).
+A file that cannot be renamed is written in place, and the step ``look`` completes such a write (in_place.py).
 A certificate that is far from valid on this host's clock replaces none that is valid there (clocks.py).
 
 Step ``prove``: keys that cannot sign their CSRs answer a possession challenge (_pki/keys/possession.py).
@@ -42,6 +43,7 @@ from .._base.remedies import offer
 from .._lifecycle.certification import (
     certificate_files,
     held_requests,
+    in_place,
     installed_certificates,
     new_directories,
     order_notes,
@@ -66,8 +68,7 @@ class _Installation:
     """The files that install one certificate, and the file that it replaces."""
 
     der: bytes = field(repr=False)
-    new_file: safe_files.NewFile = field(repr=False)
-    old_file: safe_files.ExistingFile | None
+    replacement: in_place.Replacement = field(repr=False)
     state_files: list[safe_files.NewFile]
     backup_path: str
     former_ca_name: safe_files.NewFile | None
@@ -88,7 +89,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     items = task.params["keys"]
     if task.step != protocol.WRITE.name:
         _check_paths(items)
-        return FlowResult(False, [_inspect_item(item, state_dir) for item in items])
+        return FlowResult(False, [_inspect_item(item, state_dir, task.check_mode) for item in items])
 
     request = task.read_relay(protocol.WRITE)
     for path, held in request["held"].items():
@@ -223,9 +224,11 @@ def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
     own_files.check(claims)
 
 
-def _inspect_item(item: protocol.KeyItem, state_dir: str) -> protocol.InspectionRow:
+def _inspect_item(item: protocol.KeyItem, state_dir: str, check_mode: bool) -> protocol.InspectionRow:
     """Return the report on one item's files, or on why they cannot be inspected."""
     try:
+        if not check_mode:
+            in_place.repair(item["certificate"], state_dir)
         return _read_item(item, state_dir)
     except KeyopsError as error:
         return {
@@ -280,14 +283,14 @@ def _read_item(item: protocol.KeyItem, state_dir: str) -> protocol.InspectionRow
         "key_id": facts.key_id if facts else "",
         "foreign_key": note is None and facts is not None and facts.bound_usage is None,
         "error": None,
-        "target_error": _find_target_error(item, state_dir),
+        "target_error": _find_target_error(item, csr_file, state_dir),
         "issued_error": _find_issued_error(issued_path) if item["rotation_dir"] else None,
         "lacks_issued_directory": not os.path.lexists(os.path.dirname(issued_path)),
         "now": times.format_time(times.now()),
     }
 
 
-def _find_target_error(item: protocol.KeyItem, state_dir: str) -> ErrorRow | None:
+def _find_target_error(item: protocol.KeyItem, csr_file: CertificateFile | None, state_dir: str) -> ErrorRow | None:
     """Return why a new certificate could not be installed for this item, or None if it could."""
     path = item["certificate"]
     try:
@@ -296,6 +299,8 @@ def _find_target_error(item: protocol.KeyItem, state_dir: str) -> ErrorRow | Non
         if existing and key_bundles.is_requested(item):
             with path_in_errors(path):
                 key_bundles.check_rewritable(existing.content, item["passphrase"])
+        if csr_file and csr_file.parts:
+            in_place.check_replaceable(existing, csr_file.parts[0].key_id)
         installed_certificates.check_writable(state_dir)
     except KeyopsError as error:
         return error.build_row()
@@ -505,7 +510,8 @@ def _plan_installation(new: protocol.NewCertificate, item: protocol.KeyItem, sta
 
         former_ca_name = ca_history.plan_former_name(path, old.certificates, chain[0])
     now = times.parse(new["now"])
-    return _Installation(new_ders[0], new_file, existing, state_files, backup_path, former_ca_name, now)
+    replacement = in_place.Replacement(new_file, existing, chain[0].key_id)
+    return _Installation(new_ders[0], replacement, state_files, backup_path, former_ca_name, now)
 
 
 def _require_no_clock_conflict(path: str, new: CertificateFacts, installed: CertificateFacts) -> None:
@@ -537,9 +543,7 @@ def _write_files(installations: Sequence[_Installation], state_dir: str) -> None
     for installation in installations:
         installed_certificates.record_time(state_dir, installation.der, installation.controller_time)
 
-    new_files = [installation.new_file for installation in installations]
-    old_files = [installation.old_file for installation in installations]
-    safe_files.replace_all(new_files, old_files)
+    in_place.replace_all([installation.replacement for installation in installations], state_dir)
 
 
 def _write_separately(installations: Mapping[str, _Installation], state_dir: str) -> dict[str, ErrorRow]:
@@ -548,7 +552,7 @@ def _write_separately(installations: Mapping[str, _Installation], state_dir: str
     for path, installation in installations.items():
         try:
             existing = safe_files.read_existing(path)
-            if existing is None or existing.content != installation.new_file.content:
+            if existing is None or existing.content != installation.replacement.new.content:
                 _write_files([installation], state_dir)
         except FileError as error:
             errors[path] = error.build_row()

@@ -208,6 +208,7 @@ class HostFacts:
         obstacle: Why the host would refuse to switch this key, with the remedy.
         obstacle_remedy: The steps that ``obstacle`` offers.
         can_renew_despite_obstacle: The obstacle does not keep this key from getting a new certificate.
+        rename_obstacle: ``HARD_LINK`` or ``MOUNT_POINT``, if the only obstacle is a file that cannot be renamed.
         loss_refusal: The refusal of a successor that would be less usable than this key.
         has_fixed_name: The obstacle is permanent: the store can give no other key this location.
     """
@@ -225,6 +226,7 @@ class HostFacts:
     obstacle: str | None = None
     obstacle_remedy: Remedy = remedies.NONE
     can_renew_despite_obstacle: bool = False
+    rename_obstacle: str | None = None
     loss_refusal: Message | None = None
     has_fixed_name: bool = False
     supplied: SuppliedCertificate | None = None

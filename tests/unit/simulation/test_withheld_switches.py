@@ -58,26 +58,72 @@ def test_a_loss_that_only_the_successor_shows(simulation, monkeypatch, is_ca_on_
     assert read_pair(item)[0] != key and os.getxattr(item["key"], "user.reader") == b"app"
 
 
-@pytest.mark.parametrize(("obstacle", "playbook"), [("hard link", "apply"), ("mode", "rotate")])
-def test_an_obstacle_to_the_switch(simulation, obstacle, playbook):
-    item = provision(simulation, is_ca_on_controller=playbook == "rotate")
-    if obstacle == "mode":
-        Path(item["key"]).chmod(0o644)
-    else:
-        Path(item["key"]).with_name("link").hardlink_to(item["key"])
-
-    run = Run(playbook, skips_roles=True)
-    assert_only_renewed(simulation, item, run, "obstructed-switch", Manner(is_previewed=True))
+def link(path):
+    other = Path(path).with_name(f"link-{Path(path).name}")
+    other.hardlink_to(path)
+    return other
 
 
-def test_a_certificate_with_another_hard_link_is_not_renewed_under_one_name(simulation):
+def test_an_obstacle_to_the_switch(simulation):
     item = provision(simulation)
-    pair = read_pair(item)
-    Path(item["certificate"]).with_name("link").hardlink_to(item["certificate"])
+    Path(item["key"]).chmod(0o644)
+
+    assert_only_renewed(
+        simulation, item, Run("rotate", skips_roles=True), "obstructed-switch", Manner(is_previewed=True)
+    )
+
+
+@pytest.mark.parametrize(("option", "playbook"), [("key", "apply"), ("certificate", "rotate")])
+def test_a_pair_with_a_hard_link_keeps_its_key_and_is_renewed_under_all_names(simulation, option, playbook):
+    item = provision(simulation, is_ca_on_controller=playbook == "rotate")
+    key, certificate = read_pair(item)
+    other = link(item[option])
     simulation.world.clock.advance(days=80)
 
+    outcome = simulation.run(Run(playbook, skips_roles=True), Manner(is_previewed=True))
+
+    assert outcome.succeeded, outcome.message
+    assert read_pair(item)[0] == key and read_pair(item)[1] != certificate
+    assert other.samefile(item[option])
+    assert simulation.world.hosts[0].manager.get_served_path("www").read_bytes() == read_pair(item)[1]
+
+
+def test_a_named_key_with_a_hard_link_is_renewed_and_fails_the_run(simulation):
+    item = provision(simulation)
+    link(item["certificate"])
+    run = Run("rotate", {"keyops_rotate_key_ids": [simulation.state.find_key(item["key"]).key_id]})
+
+    assert_only_renewed(simulation, item, run, "obstructed-switch")
+
+
+def test_a_linked_file_with_other_content_is_replaced_only_once_it_is_overdue(simulation):
+    item = provision(simulation)
+    path = Path(item["certificate"])
+    path.write_bytes(b"# a comment\n" + path.read_bytes())
+    other = link(path)
+    pair = read_pair(item)
+
+    simulation.world.clock.advance(days=65)
     assert "other hard links" in simulation.run(Run("rotate")).message
     assert read_pair(item) == pair
+
+    simulation.world.clock.advance(days=20)
+    assert "other hard links" in simulation.run(Run("rotate")).message
+    assert (read_pair(item)[0], other.read_bytes()) == pair and read_pair(item) != pair
+
+
+def test_a_banned_key_is_replaced_despite_a_hard_link(simulation):
+    item = provision(simulation)
+    stolen = simulation.state.find_key(item["key"])
+    pair = read_pair(item)
+    others = link(item["key"]), link(item["certificate"])
+
+    outcome = simulation.run(Run("compromise", {"keyops_compromised_keys": [stolen.key_id], "keyops_reason": "stolen"}))
+
+    (problem,) = [found for found in outcome.problems if found.id == "less-usable-key-in-use"]
+    assert "other hard links" in problem.text
+    assert not outcome.succeeded and simulation.state.find_key(item["key"]) is not stolen
+    assert tuple(other.read_bytes() for other in others) == pair
 
 
 def test_a_banned_key_is_replaced_despite_a_loss(simulation):

@@ -17,10 +17,11 @@ from ..._base.fs import safe_files
 from ..._base.messages import Message
 from ..._base.remedies import Remedy
 from ..._pki.keys import pem
+from ..._pki.keys.identity import key_id_of_certificate
 from ..._protocol import key_services as protocol
 from ..._protocol.common import Diff
 from ..key_access.key_files import choose_next_protection
-from . import certificate_files, installed_certificates
+from . import certificate_files, in_place, installed_certificates
 from .certificate_files import CertificateFile
 
 _COPY_OPTIONS: Final = ("leaf", "chain", "fullchain")
@@ -29,10 +30,11 @@ _MODE = 0o644
 
 @dataclass(frozen=True)
 class CopyUpdate:
-    """A certificate copy to write, and the file that it replaces."""
+    """A certificate copy to write, the file that it replaces, and the ID of the key that it is for."""
 
     new: safe_files.NewFile
     old: CertificateFile | None
+    key_id: str
 
 
 def build_diff(copy: CopyUpdate) -> Diff:
@@ -99,7 +101,7 @@ def plan_copies(item: protocol.KeyItem, ders: list[bytes]) -> tuple[CopyUpdate, 
             content = b"".join(pem.write("CERTIFICATE", der) for der in desired[option])
             protection = choose_next_protection(file.file if file else None, None, None, None, _MODE, _MODE)
             new = safe_files.NewFile(paths[option], content, **protection, needs_attributes=True)
-            copies.append(CopyUpdate(new, file))
+            copies.append(CopyUpdate(new, file, key_id_of_certificate(ders[0])))
     return tuple(copies)
 
 
@@ -151,9 +153,9 @@ def write(copies: Sequence[CopyUpdate], state_dir: str) -> None:
     if not copies:
         return
     backups = []
-    old_files = []
+    replacements = []
     for copy in copies:
         backups.extend(installed_certificates.build_backup_files(state_dir, copy.old))
-        old_files.append(copy.old.file if copy.old else None)
+        replacements.append(in_place.Replacement(copy.new, copy.old.file if copy.old else None, copy.key_id))
     installed_certificates.store(backups)
-    safe_files.replace_all([copy.new for copy in copies], old_files)
+    in_place.replace_all(replacements, state_dir)

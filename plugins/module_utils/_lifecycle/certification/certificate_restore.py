@@ -4,7 +4,7 @@
 """Restore the previous certificate of a key, after a service has rejected the one that renewed it in place.
 
 The rejected certificate is saved first (uninstalled_certificates.py), and the certificate file is then replaced
-atomically. A killed run can be repeated, and a repetition never goes back a second generation. The caller decides
+(in_place.py). A killed run can be repeated, and a repetition never goes back a second generation. The caller decides
 whether the previous certificate may still be used.
 """
 
@@ -14,9 +14,8 @@ from typing import TypedDict
 
 from ..._base.errors import StateError
 from ..._base.formats import canonical
-from ..._base.fs import safe_files
 from ..._protocol.key_certificate import UninstalledCertificate
-from . import certificate_files, installed_certificates, uninstalled_certificates
+from . import certificate_files, in_place, installed_certificates, uninstalled_certificates
 from .certificate_files import CertificateFile
 from .installed_certificates import InstallationNote
 
@@ -67,7 +66,7 @@ def restore(item: Item, state_dir: str) -> None:
         restored=canonical.hash_bytes(previous[0]),
     )
     uninstalled_certificates.store(rejected)
-    safe_files.replace_all([new_file], [current.file])
+    in_place.replace_all([in_place.Replacement(new_file, current.file, current.certificates[0].key_id)], state_dir)
 
 
 def was_supplied(rejected: UninstalledCertificate) -> bool:

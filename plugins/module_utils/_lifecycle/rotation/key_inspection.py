@@ -10,7 +10,6 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from ..._base import messages, receipt_files, remedies
-from ..._base.errors import KeyopsError
 from ..._base.formats import times
 from ..._base.locations.location import KeyLocation, normalize
 from ..._base.messages import Message
@@ -77,7 +76,7 @@ def _build_row(
     switch_times = [replacement.on_controller for replacement in replacements.values()]
 
     obstacle, loss = _find_hindrances(store, rotation)
-    hindrance = obstacle or loss
+    hindrance = obstacle.error if obstacle else loss
     return {
         "archived": predecessors.read_sealed_key_digest(current.facts, state_dir) if current else None,
         "key": item["key"],
@@ -103,8 +102,9 @@ def _build_row(
         "next_issuer_id": rotation_certificates.read_successor_issuer_id(item, next_key_id, state_dir),
         "next_archived": next_receipt.sealed_key if next_receipt else None,
         "needs_archive": needs_archive(rotation),
-        "obstacle": str(obstacle) if obstacle else None,
-        "can_renew_despite_obstacle": obstacle is not None and switch_obstacles.can_renew(item),
+        "obstacle": str(obstacle.error) if obstacle else None,
+        "can_renew_despite_obstacle": obstacle is not None and switch_obstacles.can_renew(item, str(key_id)),
+        "rename_obstacle": obstacle.kind if obstacle else None,
         "loss": loss.cause if loss else None,
         "loss_remedy": loss.remedy.text if loss else None,
         "remedies": remedies.list_steps([hindrance.remedy if hindrance else remedies.NONE, rotation.problem_remedy]),
@@ -115,7 +115,7 @@ def _build_row(
     }
 
 
-def _find_hindrances(store: RotatingStore, rotation: Rotation) -> tuple[KeyopsError | None, Loss | None]:
+def _find_hindrances(store: RotatingStore, rotation: Rotation) -> tuple[switch_obstacles.Obstacle | None, Loss | None]:
     """Return what prevents a switch that has not begun, or else what the successor would lose."""
     current = rotation.current
     if current is None or rotation.active_switch:

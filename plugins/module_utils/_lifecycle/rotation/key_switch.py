@@ -38,7 +38,7 @@ from ..._base.fs import safe_files
 from ..._base.locations.location import KeyLocation, build_predecessor_name
 from ..._base.messages import Message
 from ..._base.remedies import Remedy, offer
-from ..._protocol.key_rotation import AnnouncedRequest, Row
+from ..._protocol.key_rotation import HARD_LINK, AnnouncedRequest, Row
 from ..key_access import key_removal, removal_reasons
 from ..key_access.removal_evidence import ProvenSuccessor
 from . import (
@@ -115,6 +115,7 @@ def switch(store: RotatingStore, rotation: Rotation, state_dir: str) -> Row:
         location = rotation.pending_switch.key if rotation.pending_switch else rotation.location
         pending = PendingSwitch(location, rotation.successor.facts.key_id, rotation.current.facts.key_id)
         loss = store.find_loss(rotation, rotation.current)
+        linked = switch_obstacles.list_unrenamable(item, pending.old_key_id)[HARD_LINK]
         _prepare_successor(store, rotation, rotation.current, rotation.successor)  # 1
         _record_switch(store, rotation, pending, state_dir)  # 2
         switch_files.preserve_public_files(item, pending.old_key_id)  # 3
@@ -122,6 +123,8 @@ def switch(store: RotatingStore, rotation: Rotation, state_dir: str) -> Row:
         if loss:
             cause = f"{rotation.location} had to be replaced, although {loss.cause}"
             messages.report(Message("less-usable-key-in-use", cause, place=rotation.location, key_id=pending.key_id))
+        if linked:
+            messages.report(_explain_left_links(rotation, linked, pending))
     elif _has_lost_files(store, rotation, pending):
         return _end_in_store(store, rotation, pending)
     elif pending == rotation.agreed_switch:
@@ -134,6 +137,17 @@ def switch(store: RotatingStore, rotation: Rotation, state_dir: str) -> Row:
     is_expected = bool(receipt and receipt.place) and not item["shared_hsm"]
     has_old_key = is_expected or pending.old_key_id[:16] in store.list_predecessor_ids(rotation)
     return _build_changed_row(rotation, "switched", pending, has_old_key)
+
+
+def _explain_left_links(rotation: Rotation, paths: Sequence[str], pending: PendingSwitch) -> Message:
+    """Return the problem of a banned key whose files had other hard links."""
+    cause = (
+        f"{rotation.location} had to be replaced, although the other hard links of {' and '.join(paths)} keep the "
+        "banned key or its certificate"
+    )
+    text = "Replace those links by hand with the new files, and reload the programs that read them"
+    remedy = offer(text, "repair_service", key=rotation.item["key"])
+    return Message("less-usable-key-in-use", cause, remedy, place=rotation.location, key_id=pending.key_id)
 
 
 def _prepare_successor(store: RotatingStore, rotation: Rotation, current: StoredKey, successor: StoredKey) -> None:

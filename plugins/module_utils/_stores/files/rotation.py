@@ -113,7 +113,7 @@ class FileRotation(RotatingStore):
         load_validated(key.location, rotation.item["passphrase"])
 
     def check_replaceable(self, rotation: Rotation, current: StoredKey) -> None:
-        """Check that the file can be replaced without losing its access, its links or a certificate."""
+        """Check that the file can be replaced without losing its access or a certificate."""
         rotation_obstacles.check_key_file(rotation.item, current.facts.key_id)
 
     def find_loss(self, rotation: Rotation, current: StoredKey) -> Loss | None:

@@ -24,7 +24,7 @@ from ..._protocol.key_rotation import KeyItem
 
 
 def check_key_file(item: KeyItem, key_id: str) -> None:
-    """Raise an error if a key file cannot be replaced, or if its access, its links or a certificate would be lost."""
+    """Raise an error if a key file cannot be replaced, or if its access or a certificate would be lost."""
     path = reference.parse_path(item["key"]).path
     file = safe_files.read_existing(path, MAX_KEY_FILE_SIZE)
     if file is None:
@@ -44,7 +44,7 @@ def check_key_file(item: KeyItem, key_id: str) -> None:
             key_bundles.import_keystores().check_password(item["passphrase"])
     except (FileError, OptionError) as error:
         raise type(error)(f"{path}: {error.cause}", error.remedy) from error
-    switch_obstacles.check_names(item, "key", path, key_id)
+    switch_obstacles.check_kept_name(item, "key", path, key_id)
 
 
 def _check_access(item: KeyItem, file: safe_files.ExistingFile) -> None:

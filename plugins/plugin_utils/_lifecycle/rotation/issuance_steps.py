@@ -17,6 +17,8 @@
 - So is that of a key whose location could not select a successor. If the key is due, the plan names what to change.
 - So is that of a decryption key whose successor could not be archived, or that an unknown host may use.
 - So is that of a key whose switch the host would refuse, or whose successor would be less usable (key_losses.py).
+- A pair that cannot be renamed keeps its key, which fails the run only if the key itself is due. A banned key is
+  replaced despite a hard link.
 - Another tool's certificate stays, with its key, if its clients could reject the declared one.
 - A key whose token can neither copy nor relabel gets no successor. It fails unless only its certificate is due.
 """
@@ -41,6 +43,7 @@ from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import Remedy, offer
+from ....module_utils._protocol.key_rotation import HARD_LINK
 from ..._certificates import absent_cas, due_reasons, placeholders, reorders
 from ..._certificates.due_reasons import Check, Reason
 from ..._certificates.key_facts import (
@@ -527,13 +530,18 @@ def _find_objection(
 
 def _unless_obstructed(plan: KeyPlan, options: KeyOptions, host: HostFacts) -> KeyPlan:
     """Return the plan, without its rotation if the host would refuse the switch: nothing is spent on a successor."""
-    if host.obstacle is None:
+    if host.obstacle is None or (plan.is_banned and host.rename_obstacle == HARD_LINK):
         return plan
-    if plan.renewable_reasons and host.can_renew_despite_obstacle:
-        cause = f"{options.key} is not replaced: {host.obstacle}"
+    if not (plan.renewable_reasons and host.can_renew_despite_obstacle):
+        return replace(plan, step=NextStep.NONE, problem=RotationRefused(host.obstacle, host.obstacle_remedy))
+
+    cause = f"{options.key} is not replaced: {host.obstacle}"
+    is_key_due = any(not reason.futility for reason in due_reasons.select(plan.reasons, due_reasons.OUTDATED))
+    if is_key_due or host.successor or not host.rename_obstacle:
         return plan.renew_instead(Message("obstructed-switch", cause, host.obstacle_remedy, place=options.key))
-    problem = RotationRefused(host.obstacle, host.obstacle_remedy)
-    return replace(plan, step=NextStep.NONE, problem=problem, renewable_reasons=())
+    cause = f"{options.key} gets a new certificate for its present key, as with reuse_key: true. {host.obstacle}"
+    advice = Message("renewed-instead-of-replaced", cause, host.obstacle_remedy, place=options.key)
+    return replace(plan, state="renew", step=NextStep.CERTIFY).add_messages(advice)
 
 
 def _offer_split(options: KeyOptions) -> Remedy:

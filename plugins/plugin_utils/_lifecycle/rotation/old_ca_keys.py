@@ -50,7 +50,8 @@ def find_switch_refusal(
         is_unrequested: A ban or revocation would begin the rotation, and no operator. The item's waiver then does not
             count, because it may be left from an earlier rotation.
     """
-    if not row["is_lost_at_switch"] or row["obstacle"]:  # the host's obstacle covers a key that may have encrypted
+    is_refused = row["obstacle"] and not row["rename_obstacle"]  # that covers a key that may have encrypted
+    if not row["is_lost_at_switch"] or is_refused:
         return None
     key_id = str(row["key_id"])
     expected: list[type[RemovalEvidence]] = [ProvenSuccessor]

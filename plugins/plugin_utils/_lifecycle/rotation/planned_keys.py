@@ -600,6 +600,7 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
         obstacle=row["obstacle"],
         obstacle_remedy=remedies.read(row),
         can_renew_despite_obstacle=row["can_renew_despite_obstacle"],
+        rename_obstacle=row["rename_obstacle"],
         loss_refusal=key_losses.read_refusal(row),
         has_fixed_name=row["has_fixed_name"],
         supplied=supplied,

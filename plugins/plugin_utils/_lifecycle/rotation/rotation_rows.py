@@ -62,6 +62,7 @@ _INSPECTION_NULLABLE = (
     "next_archived",
     "problem",
     "obstacle",
+    "rename_obstacle",
     "loss",
     "loss_remedy",
     "issuer_id",

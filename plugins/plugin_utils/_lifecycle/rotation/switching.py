@@ -234,10 +234,14 @@ def _index_banned_cas(job: Switching, rows: Sequence[CheckedRow]) -> None:
 
 
 def _check_old_keys(job: Switching, rows: Sequence[CheckedRow]) -> list[RemovalEvidence]:
-    """Refuse a switch that would destroy a CA's key without a reason; return the bans of keys that it may destroy."""
+    """Refuse a switch that would destroy a CA's key without a reason; return the bans that the host needs.
+
+    They are those of the keys that it may destroy, and of those that it may replace despite a hard link.
+    """
     unkept = [row for row in rows if row["state"] == "ready" and row["is_lost_at_switch"]]
     key_ids = [str(row["key_id"]) for row in unkept]
     key_ids += [str(row["old_key_id"]) for row in rows if row["state"] == "switched"]
+    key_ids += [str(row["key_id"]) for row in rows if row["state"] == "ready" and row["rename_obstacle"]]
     bans = derived_removals.find_bans(job.host.vault, key_ids, job.stolen)
     banned = {ban.key_id for ban in bans}
 

@@ -102,8 +102,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "renewed-instead-of-replaced",
         Kind.ADVICE,
-        "A due certificate is renewed with its present key, which other hosts use too. The run fails if the key "
-        "itself is overdue, or if its replacement was asked for",
+        "A due certificate is renewed with its present key, which other hosts use too, or whose files cannot be "
+        "renamed. The run fails if the key itself is overdue, or if its replacement was asked for",
     ),
     Entry(
         "key-selected-by-id",

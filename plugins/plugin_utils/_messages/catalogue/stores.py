@@ -24,7 +24,7 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "hard-linked-key-file",
         Kind.ADVICE,
-        "A key file has other hard links. It works, and the run fails for them once the key is due for replacement",
+        "A key file has other hard links. It works and is renewed, and the run fails once the key itself is due",
         "Remove the links, or replace them with symbolic links",
     ),
     Entry(
@@ -36,7 +36,7 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "obstructed-switch",
         Kind.REFUSAL,
-        "A due key only gets a new certificate, because it cannot be replaced safely, as with other hard links",
+        "A due key only gets a new certificate, because it cannot be replaced safely, as when every user can read it",
         "Correct the cause that the message names, and run again",
         is_acceptable=False,
     ),

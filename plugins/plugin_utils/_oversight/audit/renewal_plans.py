@@ -24,6 +24,7 @@ from ....module_utils._lifecycle.rotation import key_reuse
 from ....module_utils._pki.ca.authority import CertificateAuthority
 from ....module_utils._pki.ca.ca_records import Records
 from ....module_utils._pki.usage.usages import NONSIGNING
+from ....module_utils._protocol.key_rotation import HARD_LINK
 from ..._ansible import controller_paths, declared_cas
 from ..._certificates import due_dates, known_revocations
 from ..._certificates.key_facts import Criteria, HostFacts, InstalledCertificate, KeyOptions, VaultFacts
@@ -236,6 +237,7 @@ class Planner:
         certificate: InstalledCertificate | None,
         criteria: Criteria,
     ) -> KeyPlan:
+        is_only_linked = key.has_hard_links and not _is_public(key)
         host = HostFacts(
             key_id=key.key_id,
             algorithm=key.algorithm,
@@ -243,6 +245,8 @@ class Planner:
             file_time=parse_timestamp(key.modified),
             certificate=certificate,
             obstacle=_find_obstacle(key),
+            can_renew_despite_obstacle=is_only_linked and options.certificate != options.key,
+            rename_obstacle=HARD_LINK if is_only_linked else None,
         )
         return issuance_steps.plan_issuance(options, host, self._build_vault_facts(key), criteria)
 
@@ -296,9 +300,14 @@ def _is_enabled(value: object) -> bool:
     return str(value).lower() in ("true", "yes", "on", "y", "t", "1")
 
 
+def _is_public(key: ObservedKey) -> bool:
+    """Return whether every user can read a key's file, and its item has no mode for the successor."""
+    return bool((key.mode or 0) & stat.S_IROTH) and not key.declared.options.get("mode")
+
+
 def _find_obstacle(key: ObservedKey) -> str | None:
     """Return why the host would refuse to switch this key file, as far as its mode and links show."""
-    if key.mode is not None and key.mode & stat.S_IROTH and not key.declared.options.get("mode"):
+    if key.mode is not None and _is_public(key):
         return key_file_warnings.explain_public_mode(key.path, key.mode).format()
     if key.has_hard_links:
         return key_file_warnings.explain_hard_links(key.path).format()

@@ -202,6 +202,18 @@ def test_an_obstacle_to_the_switch_does_not_let_a_writable_certificate_expire():
     assert plan(host, 60, compromised=["old"]).step is NextStep.NONE
 
 
+@pytest.mark.parametrize(("kind", "if_banned"), [("hard_link", NextStep.PREPARE), ("mount_point", NextStep.NONE)])
+def test_a_pair_that_cannot_be_renamed_fails_only_if_its_key_is_due(kind, if_banned):
+    host = facts(obstacle="it cannot be renamed", can_renew_despite_obstacle=True, rename_obstacle=kind)
+    renewed = plan(host, 60)
+    assert (renewed.step, renewed.withheld, renewed.problem) == (NextStep.CERTIFY, None, None)
+    assert [message.id for message in renewed.messages] == ["renewed-instead-of-replaced"]
+
+    assert plan(host, 2, key_ids=["old"]).problem
+    assert plan(host, 60, key_ids=["old"]).withheld.id == "obstructed-switch"
+    assert plan(host, 60, compromised=["old"]).step is if_banned
+
+
 def test_a_missing_key_is_never_generated():
     assert plan(HostFacts(None), 1).state == "missing"
     orphaned = plan(HostFacts(None, successor=Successor("new")), 1)

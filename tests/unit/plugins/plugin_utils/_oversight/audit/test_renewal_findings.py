@@ -88,7 +88,7 @@ def test_invalid_settings_are_refused(audit, settings):
         ((-80, 2), {"state": "absent"}, {}, "Replace the certificate yourself"),
         ((-80, 2), {}, {"mode": "0644"}, "give mode"),
         ((-80, 2), {"mode": "0600"}, {"mode": "0644"}, "Run the playbook apply"),
-        ((-80, 2), {}, {"hard_links": 2}, "hard links"),
+        ((-80, 2), {}, {"hard_links": 2}, "Run the playbook apply"),
         ((0, 200, 2), {}, {}, "Put the CA's current chain into /k.pem"),
     ],
 )

@@ -1,0 +1,5 @@
+---
+bugfixes:
+  - apply, rotate - a key whose files have other hard links or are mount points keeps working. Its due certificate is written in place, with a
+    warning. The run fails only if the key itself is due.
+  - apply, compromise, key_rotation, rotate - a banned key is replaced although its file has other hard links. The run then fails for those links.
