@@ -8,8 +8,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from ..module_utils._base.errors import OptionError
-from ..module_utils._protocol.common import ErrorRow, TaskResult
+from ..module_utils._protocol.common import TaskResult
 from ..modules.key_archive import ARGUMENT_SPEC
 from ..plugin_utils._ansible import expected_heads, guards, late_warnings, unreadable_lists
 from ..plugin_utils._ansible.controller_task import ControllerTask
@@ -44,31 +43,13 @@ class ActionModule(LifecycleAction):
         return not self._only_warns
 
     def _run_and_catch_errors(self) -> TaskResult:
-        errors = self._take_refused_items()
+        self._take_mistakes()
         result = self._archive_or_warn()
-        if not errors:
+        if not self._mistakes:
             return result
-        failures = [Failure.of_keys(errors), Failure.find(result)]
+        failures = [*self._mistakes.values(), Failure.find(result)]
         joined = Failure.join([failure for failure in failures if failure])
         return {**result, **joined.build_result()} if joined else result
-
-    def _take_refused_items(self) -> dict[str, ErrorRow]:
-        """Remove the role's items with an unquoted name or no usage, which must block no other key; return errors."""
-        items = self._user_options.get("keys")
-        if not (self._user_options.get("_registers_declared") and isinstance(items, list)):
-            return {}
-        # Not at the top: the schema of keyops_keys is slow to load, and only the role needs it here.
-        from ..plugin_utils._items import refused_items
-
-        errors: dict[str, ErrorRow] = {}
-        accepted = []
-        for item in items:
-            if message := refused_items.explain_for_archiving(item):
-                errors[item["key"]] = {"class": OptionError.__name__, "message": message}
-            else:
-                accepted.append(item)
-        self._user_options = {**self._user_options, "keys": accepted}
-        return errors
 
     def _archive_or_warn(self) -> TaskResult:
         if not self._only_warns:
@@ -114,5 +95,7 @@ class ActionModule(LifecycleAction):
 
         evaluated = declarations.read([*task.params["keys"], *task.params["other_keys"]])
         with_passphrase = {item.coverage for item in evaluated if item.written.get("passphrase")}
-        findings = described_items.Findings(item_origins.read_public_items(scope, "__keyops_keys"), with_passphrase)
+        public = item_origins.read_public_items(scope, "__keyops_keys")
+        usable = [item for item in public if item.declaration.key not in self._mistakes]
+        findings = described_items.Findings(usable, with_passphrase)
         described_items.record(task.describe_host(), findings, item_origins.read(self._templar, self._variables))

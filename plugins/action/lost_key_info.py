@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+from ..module_utils._protocol.common import TaskResult
 from ..modules.lost_key_info import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
@@ -20,3 +21,7 @@ class ActionModule(LifecycleAction):
     process = staticmethod(run)
     vault_required = True
     only_reads_vault = True
+
+    def _run_and_catch_errors(self) -> TaskResult:
+        self._take_mistakes()
+        return super()._run_and_catch_errors()

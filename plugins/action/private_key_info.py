@@ -45,6 +45,7 @@ class ActionModule(LifecycleAction):
 
     def _run_and_catch_errors(self) -> TaskResult:
         """For the role audit, first validate the host's variables, and tell the role what else the host needs."""
+        self._take_mistakes()
         if not self._user_options.get("_for_audit"):
             return super()._run_and_catch_errors()
 
@@ -61,7 +62,7 @@ class ActionModule(LifecycleAction):
         return {**result, "_audit": {"steps": variables.list_steps()}}
 
     def _validate_options(self) -> dict[str, Any]:
-        self._user_options = search_scope.drop_other_options(self._user_options)
+        self._user_options = search_scope.drop_other_options(self._user_options, bool(self._mistakes))
         try:
             return super()._validate_options()
         except OptionError as error:

@@ -39,16 +39,24 @@ from collections.abc import Callable
 from ansible.errors import AnsibleTemplatePluginError
 
 from ..module_utils._base.errors import OptionError
+from ..plugin_utils._items.declarations import Declaration
 from ..plugin_utils._items.key_schema import DeclaredKey
 from ..plugin_utils._lifecycle.declaration import declared_keys
 
 
 def has_keys_to_archive(keys: list[DeclaredKey]) -> bool:
-    """Return whether any item applies to key_archive. An invalid item before that one is an error."""
+    """Return whether any item applies to key_archive. One with a mistake does not."""
     try:
-        return any(declared_keys.select([item], "key_archive", None, False) for item in declared_keys.read(keys))
+        return any(map(_is_selected, declared_keys.read(keys)))
     except OptionError as error:
         raise AnsibleTemplatePluginError(str(error)) from None
+
+
+def _is_selected(item: Declaration) -> bool:
+    try:
+        return bool(declared_keys.select([item], "key_archive", None, False))
+    except OptionError:  # the role fails for it, after the other keys are archived
+        return False
 
 
 class FilterModule:

@@ -81,7 +81,7 @@ def card_certificates(
 
         for item in map(Declaration, keys):
             # Only a URI of a token can be the destination of an export in the format "token".
-            is_on_card = item.location.kind is TOKEN and _identify_card(item.key) in cards
+            is_on_card = cards and item.location.kind is TOKEN and _identify_card(item.key) in cards
             if is_on_card and _has_certificate(item, issuer):
                 items.append(_build_item(item.key, item.options, item.choose_certificate_path()))
     except (KeyopsError, KeyError, IndexError) as error:

@@ -68,6 +68,7 @@ from ..module_utils._base.locations.location import KeyLocation
 from ..module_utils._base.receipt_files import normalize_location
 from ..module_utils._lifecycle.key_access import key_bundles
 from ..module_utils._pki.keys import key_patterns, reference
+from ..plugin_utils._ansible.variable_names import ITEM_FAILURE
 from ..plugin_utils._lifecycle.declaration import derived_items
 
 
@@ -81,7 +82,7 @@ def recovery_places(
     """Return the option ``keys`` of the module key_recovery: where to restore each key of a recovery request.
 
     The destination is the one in the recovery request, or else the location from which this host last archived the key.
-    Keys without a destination are omitted.
+    Keys without a destination are omitted. So are those whose item has a mistake, since it may hide their passphrase.
 
     Args:
         rows: The results of the module key_archive_info for a recovery request.
@@ -100,7 +101,7 @@ def recovery_places(
     items = []
     for row in rows:
         location = row.get("requested_place") or _find_archived_location(row, declared, host)
-        if location:
+        if location and ITEM_FAILURE not in derived_items.find_item(normalize_location(location), declared):
             options = derived_items.find_recovery_options(normalize_location(location), options_by_location)
             items.append({**options, "key_id": row["key_id"], "key": location})
     return items

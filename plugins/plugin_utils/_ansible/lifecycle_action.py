@@ -162,6 +162,8 @@ class Guard(Protocol):
 class LifecycleAction(ModuleRunner):
     """Base of all action plugins. Subclasses set ``argument_spec``, ``declared_guards`` and ``process``."""
 
+    #: By key reference, the failures of the items that a role has left out of the option ``keys``.
+    _mistakes: Mapping[str, Failure] = MappingProxyType({})
     #: If False, the module does all its work on the controller.
     _requires_connection = True
     _supports_check_mode = True
@@ -479,10 +481,26 @@ class LifecycleAction(ModuleRunner):
     def _read_default_issuer(self) -> object:
         return VariableScope(self._templar, self._variables).read("keyops_issuer")
 
+    def _take_mistakes(self) -> None:
+        """Move the failures that the filter _usable_keys has added to the option ``keys`` into ``_mistakes``."""
+        items = self._user_options.get("keys")
+        if variable_names.KEYS_OF_ROLE not in self._variables or not isinstance(items, list):
+            return
+        member = variable_names.ITEM_FAILURE
+        failed = [item for item in items if isinstance(item, Mapping) and member in item]
+        if failed:
+            self._mistakes = {item["key"]: Failure.read(item[member]) for item in failed}
+            self._user_options = {**self._user_options, "keys": [item for item in items if item not in failed]}
+
     def _explain_unreadable_lists(self) -> OptionError | None:
+        """Return why the task may not know all keys of its role: for a list, or for an item with a mistake."""
         if variable_names.KEYS_OF_ROLE not in self._variables:  # the user's own task names its keys
             return None
-        return unreadable_lists.explain(self._templar, self._variables)
+        error = unreadable_lists.explain(self._templar, self._variables)
+        if not self._mistakes:
+            return error
+        joined = Failure.join([*self._mistakes.values(), *([Failure.of_error(error)] if error else [])])
+        return OptionError(joined.message, joined.remedy) if joined else None
 
     def _call_host(self, params: dict[str, Any], step: str | None, relay: object) -> AnyHostReply:
         """Run the module on the host, and return its reply after checking its digest for changes in transit.

@@ -23,6 +23,8 @@ KEYS_OF_ROLE = "__keyops_keys"
 #: A host's keys are in this variable, and in all whose names have the following prefix (key_lists.py).
 KEYS = "keyops_keys"
 KEY_LIST_PREFIX = f"{KEYS}__"
+#: In a module's option ``keys``, a role replaces an item that has a mistake with one that has this member.
+ITEM_FAILURE = "_failure"
 #: Set to false, it makes each step on an SSH host a call of its own. Every action reads it.
 REUSE_PROCESS = "keyops_reuse_process"
 #: The seconds for which a host may stay silent during a step. Every action reads it.

@@ -8,7 +8,7 @@
 - An item is parsed at most once, on first use. Reading a filter's input evaluates it, so the secrets
   of an item that a filter skips, and those within an ``issuer``, need not be available.
 - An invalid item has a ``mistake``, and can still be read: it must not stop an audit, or another host's task.
-  declared_keys.py refuses it before any module receives it.
+  declared_keys.py refuses it before any module receives it, and mistaken_items.py lets the other items continue.
 - The repr has no values, because even ``key`` may contain a PIN.
 """
 
@@ -24,6 +24,7 @@ from ...module_utils._base import option_specs
 from ...module_utils._base.algorithms import NONSIGNING
 from ...module_utils._base.errors import OptionError
 from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._base.masking import has_pasted_secret
 from ...module_utils._base.remedies import offer
 from ...module_utils._pki.keys.key_patterns import KeyPattern
 from ...module_utils._pki.usage.usages import EXTENDED_KEY_USAGES
@@ -102,6 +103,12 @@ class Declaration:
     def has_key(self) -> bool:
         """Whether the item has the option ``key``."""
         return "key" in self.written
+
+    @property
+    def has_location(self) -> bool:
+        """Whether ``key`` is a text that may be the place of a key, and that a result may show."""
+        key = self.written.get("key")
+        return bool(key) and not isinstance(key, (int, float, list, Mapping)) and not has_pasted_secret(str(key))
 
     @property
     def key(self) -> str:

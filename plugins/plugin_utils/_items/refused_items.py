@@ -7,17 +7,15 @@
 - An option is on the wrong side of ``request``. Only the short form has options of the CSR next to its ``purpose``.
 - YAML has read a name as a number or a boolean, because it lacks quotes.
 
-Provisioning and rotation fail such a key before they change it, and continue with the other keys. Archiving does so
-only for the names that it uses and for a missing usage, and a recovery refuses none. An item with ``state: absent``
-needs neither a CSR nor a name, so it is never refused. No message shows a secret.
+For provisioning and rotation, these are mistakes like any other (mistaken_items.py). Archiving refuses only the names
+that it uses and a missing usage, and a recovery refuses none. An item with ``state: absent`` needs neither a CSR nor
+a name, so it is never refused. No message shows a secret.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 
-from ...module_utils._base.errors import OptionError
-from ...module_utils._protocol.common import ErrorRow
 from . import key_schema, typed_values
 from .declarations import Declaration
 
@@ -30,18 +28,9 @@ NAMES_OF_KEY = ("key_owner", "former_owner", "alias")
 _NAMES_OF_CSR = ("subject", "subject_alt_name")
 
 
-def find(declared: Iterable[Declaration]) -> dict[str, ErrorRow]:
-    """Return, by key reference, the error of each refused item."""
-    errors: dict[str, ErrorRow] = {}
-    for item in declared:
-        if message := explain(item):
-            errors[item.key] = {"class": OptionError.__name__, "message": message}
-    return errors
-
-
 def explain(item: Declaration) -> str:
     """Return all reasons to refuse an item, each with its remedy, or an empty string."""
-    # declared_keys.py refuses the whole list for an item without a key.
+    # declared_keys.py refuses an item without a key.
     if item.is_absent or item.is_unmanaged or not item.has_key:
         return ""
     written = item.written

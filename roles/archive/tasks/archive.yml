@@ -21,11 +21,12 @@
   register: __keyops_archived
   failed_when: __keyops_archived is failed and __keyops_archived.error_class | default('') != 'KeyLost'
   vars:
-    # The options of delivered keys are not evaluated. If an item lacks the option key, the filter refuses the whole list.
+    # The options of delivered keys are not evaluated.
     __keyops_undelivered_keys: >-
-      {{ __keyops_keys | rejectattr('key', 'in', dict.fromkeys(__keyops_delivered_keys)) | list
-         if __keyops_delivered_keys is defined and __keyops_keys | selectattr('key', 'undefined') | list == [] else __keyops_keys or [] }}
-    __keyops_to_archive: "{{ __keyops_undelivered_keys | keyops.lifecycle.key_options('key_archive') }}"
+      {{ __keyops_keys | selectattr('key', 'defined') | rejectattr('key', 'in', dict.fromkeys(__keyops_delivered_keys)) | list
+           + __keyops_keys | selectattr('key', 'undefined') | list
+         if __keyops_delivered_keys is defined else __keyops_keys or [] }}
+    __keyops_to_archive: "{{ __keyops_undelivered_keys | keyops.lifecycle._usable_keys('key_archive') }}"
     __keyops_has_keys_to_archive: "{{ __keyops_undelivered_keys | keyops.lifecycle._has_keys_to_archive }}"
   # Without a key to archive, the task only warns of the keys that the vault knows and the list lacks.
   when: >-

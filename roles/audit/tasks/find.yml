@@ -7,7 +7,7 @@
 # retire_host adds those key files with their directories, and all files in which the vault last saw a key, in __keyops_of_plays.
 - name: Search the host
   keyops.lifecycle.private_key_info:
-    keys: "{{ __keyops_keys | keyops.lifecycle.key_options('private_key_info') }}"
+    keys: "{{ __keyops_keys | keyops.lifecycle._usable_keys('private_key_info') }}"
     search: "{{ __keyops_audit_search | combine({'contents': true, 'near_keys': __keyops_near_keys, '_files': __keyops_expected}) }}"
     tokens: "{{ keyops_audit_tokens }}"
     volumes: >-

@@ -6,7 +6,7 @@
 # Only a wrong value of one of the role's variables also fails the host.
 - name: Scan the host for keys
   keyops.lifecycle.private_key_info:
-    keys: "{{ __keyops_keys | keyops.lifecycle.key_options('private_key_info', keyops_issuer | default(none)) }}"
+    keys: "{{ __keyops_keys | keyops.lifecycle._usable_keys('private_key_info', keyops_issuer | default(none)) }}"
     # The action refuses another type. The lookup delays the evaluation until after the test.
     search: "{{ {'contents': true} | combine(lookup('ansible.builtin.vars', '__keyops_audit_search')) if keyops_audit_search is mapping else omit }}"
     tokens: "{{ keyops_audit_tokens }}"

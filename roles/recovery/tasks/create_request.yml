@@ -6,7 +6,7 @@
   keyops.lifecycle.recovery_request:
     vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
     keys: "{{ __keyops_wanted_request['keys'] if 'keys' in __keyops_wanted_request else omit }}"
-    pins_from: "{{ __keyops_keys | keyops.lifecycle.key_options('recovery_request') + keyops_request_keys }}"
+    pins_from: "{{ __keyops_keys | keyops.lifecycle._usable_keys('recovery_request') | rejectattr('_failure', 'defined') | list + keyops_request_keys }}"
     key_owner: "{{ __keyops_wanted_request.key_owner | default(omit) }}"
     disk: "{{ __keyops_wanted_request.disk | default(omit) }}"
     destination: "{{ __keyops_wanted_request.destination | default(omit) }}"

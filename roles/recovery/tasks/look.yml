@@ -6,7 +6,7 @@
   keyops.lifecycle.lost_key_info:
     vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
     places: "{{ keyops_request_places | default(omit) }}"
-    keys: "{{ __keyops_keys | keyops.lifecycle.key_options('lost_key_info') }}"
+    keys: "{{ __keyops_keys | keyops.lifecycle._usable_keys('lost_key_info') }}"
     former_host: "{{ keyops_former_host | default(omit, true) }}"
     key_owner: "{{ keyops_key_owner }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"

@@ -53,10 +53,10 @@
       - msg: "{{ __keyops_known.restore_problem }}"
   when: __keyops_known.restore_problem is not none
 
-- name: Fail if a list cannot be read
+- name: Fail if a list or an item cannot be read
   keyops.lifecycle._fail:
-    failures: "{{ query('keyops.lifecycle._unreadable_lists') }}"
-  when: query('keyops.lifecycle._unreadable_lists') != []
+    failures: "{{ __keyops_left_out }}"
+  when: __keyops_left_out != []
 
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:

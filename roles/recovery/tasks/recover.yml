@@ -35,6 +35,11 @@
         _listed_patterns: "{{ __keyops_listed_patterns }}"
       register: __keyops_recovery
       when: __keyops_has_request | bool
+
+    - name: Show how to use the recovered disk keys
+      keyops.lifecycle._report:
+        msg: "{{ __keyops_recovery.next_steps }}"
+      when: __keyops_has_request | bool and __keyops_recovery.next_steps | length > 0
   always:
     - name: Count the changes of a failed task in the recap
       ansible.builtin.debug:
@@ -42,22 +47,23 @@
       changed_when: true
       when: __keyops_recovery.failed | default(false) and __keyops_recovery.changed | default(false)
 
+    # This role also fails for the items with a mistake.
     - name: Bring the services up to date
       ansible.builtin.include_role:
         name: keyops.lifecycle.services
         tasks_from: update.yml
       vars:
         __keyops_duty: restorer
-      when: __keyops_keys | keyops.lifecycle.key_options('key_services', none, keyops_rotation_notify is defined) | length > 0
+      when: __keyops_keys | keyops.lifecycle._usable_keys('key_services', none, keyops_rotation_notify is defined) | length > 0
 
     - name: Name the unreadable lists, which may have the item of a withheld key
       keyops.lifecycle._fail:
-        failures: "{{ query('keyops.lifecycle._unreadable_lists') }}"
-      when: __keyops_recovery.failed | default(false) and query('keyops.lifecycle._unreadable_lists') != []
+        failures: "{{ __keyops_left_out }}"
+      when: __keyops_recovery.failed | default(false) and __keyops_left_out != []
 
 - name: Fail if a key has no destination on this host
   keyops.lifecycle._fail:
-    failures: "{{ [__keyops_no_destination] + query('keyops.lifecycle._unreadable_lists') }}"
+    failures: "{{ [__keyops_no_destination] + __keyops_left_out }}"
   vars:
     __keyops_no_destination:
       msg: >-
@@ -70,8 +76,3 @@
   when:
     - __keyops_has_request | bool and keyops_recover_keys | default('') == '' and keyops_recover_into | default('') == ''
     - __keyops_without_destination | length > 0
-
-- name: Show how to use the recovered disk keys
-  keyops.lifecycle._report:
-    msg: "{{ __keyops_recovery.next_steps }}"
-  when: __keyops_has_request | bool and __keyops_recovery.next_steps | length > 0

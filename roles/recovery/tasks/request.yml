@@ -11,7 +11,7 @@
   keyops.lifecycle.lost_key_info:
     vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
     places: "{{ keyops_request_places | default(omit) }}"
-    keys: "{{ __keyops_keys | keyops.lifecycle.key_options('lost_key_info') }}"
+    keys: "{{ __keyops_keys | keyops.lifecycle._usable_keys('lost_key_info') }}"
     former_host: "{{ keyops_former_host | default(omit, true) }}"
     key_owner: "{{ keyops_key_owner }}"
     selection:
@@ -49,9 +49,9 @@
     label: "{{ __keyops_wanted_request.key_owner | default('the disk key') }}"
 
 # A key of such a list may be lost too. main.yml first restores the other keys.
-- name: Fail if a list cannot be read
+- name: Fail if a list or an item cannot be read
   keyops.lifecycle._fail:
-    failures: "{{ query('keyops.lifecycle._unreadable_lists') }}"
+    failures: "{{ __keyops_left_out }}"
   when:
     - __keyops_selected.results is defined and keyops_request_places is undefined and __keyops_skips_requested is undefined
-    - query('keyops.lifecycle._unreadable_lists') != []
+    - __keyops_left_out != []

@@ -21,17 +21,20 @@ def test_another_key_is_archived_and_requested_and_recover_awaits_only_the_agent
     scene.generate(host, "odd.key")
     valid = {"key": str(host.folder / "mail.key"), "usage": "key_agreement"}
     odd = {"key": str(host.folder / "odd.key"), "usage": "key_agreement", "subject": "CN=odd", "key_owner": 83}
+    misspelt = {"key": str(host.folder / "shop.key"), "usage": "key_agreement", "relaod": "nginx"}
     variables = {
-        "keyops_keys": [odd, valid],
+        "keyops_keys": [odd, misspelt, valid],
         "keyops_recovery_groups": scene.groups(),
         "keyops_state_dir": str(tmp_path / "state"),
         "keyops_reason": "disk failed",
     }
     controller = Controller(tmp_path / "plays")
 
-    with pytest.raises(AssertionError, match=r"odd\.key: key_owner: it has no quotes"):
+    with pytest.raises(AssertionError, match=r"odd\.key: key_owner: it has no quotes.*shop\.key: unsupported option"):
         controller.playbook(host, "archive", variables)
     (host.folder / "mail.key").unlink()
-    assert "keyops_recover_into" not in controller.playbook(host, "request", variables)
+    with pytest.raises(AssertionError, match=r"(?s)Request ID: .*shop\.key: unsupported option") as requested:
+        controller.playbook(host, "request", variables)
+    assert "keyops_recover_into" not in str(requested.value)
     with pytest.raises(AssertionError, match="Save the replies in"):  # it lacks only the approvals
         controller.playbook(host, "recover", variables)

@@ -37,9 +37,8 @@ def test_one_error_names_all_items_with_and_without_a_policy(simulation, playboo
     assert play(world, playbook, keyops_keys=INVALID_ITEMS, keyops_policy=POLICY).message == plain.message
 
 
-@pytest.mark.parametrize("keys", [INVALID_ITEMS, ["/a.key"]])
 @pytest.mark.parametrize("variables", [{"keyops_policy": POLICY}, {"__keyops_delivered_keys": []}])
-def test_the_module_and_no_filter_refuses_the_items_of_provision(simulation, monkeypatch, keys, variables):
+def test_the_module_and_no_filter_refuses_the_list_of_provision(simulation, monkeypatch, variables):
     error_classes = {}
     run_module = modules.run
 
@@ -50,7 +49,7 @@ def test_the_module_and_no_filter_refuses_the_items_of_provision(simulation, mon
 
     monkeypatch.setattr(modules, "run", record)
     simulation.world.add_host("www")
-    assert not play(simulation.world, "provision", keyops_keys=keys, **variables).succeeded
+    assert not play(simulation.world, "provision", keyops_keys=["/a.key"], **variables).succeeded
     assert error_classes["keyops.lifecycle.applied_keys"] == "OptionError"
 
 
@@ -70,18 +69,24 @@ def test_rotate_refuses_an_item_without_a_key_even_if_it_selects_another(simulat
 
 
 @pytest.mark.parametrize(
-    ("mistake", "others_continue"),
+    "mistake",
     [
-        ({"colour": "red"}, False),
-        ({"purpose": "tls"}, False),
-        ({"names": ["c example.com"]}, False),
-        ({"usage": "web"}, False),
-        ({"algorithm": "rsa"}, False),
-        ({"request": {"subject": "no attribute"}}, True),
-        ({"request": {"subject_alt_name": ["DNS:c example.com"]}}, True),
+        {"colour": "red"},
+        {"purpose": "tls"},
+        {"names": ["c example.com"]},
+        {"usage": "web"},
+        {"algorithm": "rsa"},
+        {"passphrase": 1234},
+        {"old_passphrase": 1234},
+        {"state": "gone"},
+        {"state": "unmanaged", "colour": "red"},
+        {"verify": {"prot": 443}},
+        {"issuer": {"unknown": {}}},
+        {"request": {"subject": "no attribute"}},
+        {"request": {"subject_alt_name": ["DNS:c example.com"]}},
     ],
 )
-def test_which_mistakes_stop_the_host(simulation, mistake, others_continue):
+def test_a_mistake_stops_only_its_item(simulation, mistake):
     """docs/reference/keys.md states this rule."""
     world = simulation.world
     valid = world.add_host("www").items["www"]
@@ -90,4 +95,4 @@ def test_which_mistakes_stop_the_host(simulation, mistake, others_continue):
     outcome = play(world, "provision", keyops_keys=[invalid, valid])
     assert not outcome.succeeded and str(path) in outcome.message
     assert not path.exists()
-    assert Path(valid["key"]).exists() == others_continue
+    assert Path(valid["key"]).exists()

@@ -7,6 +7,7 @@
 from pathlib import Path
 
 import pytest
+from cryptography import x509
 from issuers.new_fleet import build_issuer
 from plays.counted_fleet import CountedFleet
 from simulation.clock import Clock
@@ -97,3 +98,64 @@ def test_a_key_in_two_lists_is_not_generated(fleet, playbook):
     assert "is in both keyops_keys and keyops_keys__shop" in outcome.message
     assert not Path(twice["key"]).exists()
     assert Path(other["certificate"]).exists()
+
+
+def read_files(item):
+    return [Path(item[name]).read_bytes() for name in ("key", "certificate")]
+
+
+@pytest.mark.parametrize("mistake", ["option", "no key", "twice"])
+def test_an_item_with_a_mistake_still_counts_as_declared(fleet, mistake):
+    wrong, other = fleet.add("wrong"), fleet.add("other")
+    fleet.run("apply")
+    before = read_files(wrong), read_files(other)
+    without_key = {name: value for name, value in wrong.items() if name != "key"}
+    items = {"option": [{**wrong, "relaod": "nginx"}], "no key": [without_key], "twice": [wrong, wrong]}
+    fleet.hosts["host0"]["keyops_keys"] = [*items[mistake], other]
+    fleet.clock.advance(minutes=10)
+
+    outcome = fleet.run("apply", succeeds=False, keyops_rotate_before=fleet.clock.now().isoformat())
+
+    assert read_files(wrong) == before[0]
+    assert read_files(other) != before[1]
+    assert "not in keyops_keys" not in str(outcome)
+
+
+@pytest.mark.parametrize("is_own_item", [False, True])
+def test_compromise_revokes_only_the_certificate_of_a_key_that_it_has_replaced(fleet, is_own_item):
+    stolen, other = fleet.add("stolen"), fleet.add("other")
+    fleet.run("apply")
+    before = read_files(stolen)
+    (stolen if is_own_item else other)["relaod"] = "nginx"
+    copy = fleet.directory / "stolen.pem"
+    copy.write_bytes(before[1])
+    serial = x509.load_pem_x509_certificate(before[1]).serial_number
+
+    outcome = fleet.run("compromise", succeeds=False, keyops_compromised_certificate=str(copy), keyops_reason="stolen")
+
+    assert "unsupported option relaod" in outcome.message and "reachable" not in outcome.message
+    assert (read_files(stolen) == before) == is_own_item
+    crls = [x509.load_pem_x509_crl(path.read_bytes()) for path in fleet.directory.rglob("crl.pem")]
+    assert any(crl.get_revoked_certificate_by_serial_number(serial) for crl in crls) != is_own_item
+
+
+def test_retire_host_removes_nothing_while_an_item_has_a_mistake(fleet):
+    wrong, other = fleet.add("wrong"), fleet.add("other")
+    fleet.run("apply")
+    wrong["relaod"] = "nginx"
+
+    outcome = fleet.run("retire_host", succeeds=False, keyops_host="host0", keyops_reason="replaced")
+
+    assert "host0 is not retired" in outcome.message and "unsupported option relaod" in outcome.message
+    assert Path(wrong["key"]).exists() and Path(other["key"]).exists()
+
+
+def test_the_audit_searches_a_host_whose_item_has_a_mistake(fleet):
+    wrong = fleet.add("wrong")
+    fleet.run("apply")
+    wrong["relaod"] = "nginx"
+
+    fleet.run("audit", succeeds=False, keyops_audit_dir=str(fleet.directory / "audit"))
+
+    report = (fleet.directory / "audit/audit.json").read_text()
+    assert "unsupported option relaod" in report and wrong["certificate"] in report

@@ -19,9 +19,9 @@ _OPTIONS = ("key", "passphrase", "certificate", "rotation_dir")
 def list_locations(keys: Iterable[Declaration]) -> list[dict[str, Any]]:
     """Return an item of ``other_keys`` for each key with a passphrase, and for each directory of keys that may sign.
 
-    The module validates the values. Only the content of a file shows whether it is a keystore, so the host decides
-    that. Keys that are to be absent are included, since their files may still exist. So is each key that a pattern
-    covers, because its own item decides whether it is archived.
+    Only the content of a file shows whether it is a keystore, so the host decides that. Keys that are to be absent are
+    included, since their files may still exist. So is each key that a pattern covers, because its own item decides
+    whether it is archived. A value that is no text is left out, so that it fails only the tasks for its own key.
     """
     keys = list(keys)
     patterns = [item.pattern for item in keys if item.pattern]
@@ -29,15 +29,19 @@ def list_locations(keys: Iterable[Declaration]) -> list[dict[str, Any]]:
     seen = set()
     for declared in keys:
         item = declared.to_item()
-        if not item.get("key") or declared.pattern:
+        if not declared.has_location or declared.pattern:
             continue
         directories = _describe_directories(item)
         adds_directory = str(item.get("usage")) not in NONSIGNING and directories not in seen
         is_covered = any(pattern.covers(declared.key) for pattern in patterns)
         if adds_directory or is_covered or item.get("passphrase"):
             seen.add(directories)
-            locations.append({name: item[name] for name in _OPTIONS if item.get(name)})
+            locations.append({name: item[name] for name in _OPTIONS if _is_text(item.get(name))})
     return locations
+
+
+def _is_text(value: object) -> bool:
+    return bool(value) and not isinstance(value, (int, float, list, Mapping))
 
 
 def list_signing_files(keys: Iterable[Declaration]) -> list[str]:

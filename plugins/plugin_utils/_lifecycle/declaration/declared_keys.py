@@ -83,7 +83,7 @@ def select(keys: Sequence[Declaration], module: str, issuer: object, notifies: b
         if module == "key_certificate":
             require_valid(keys)
             for item in keys:
-                _require_accepted(item)
+                require_accepted(item)
             return issuers.list_certificate_items(keys, issuer)
         try:
             return _select_items(keys, module, issuer, notifies)
@@ -147,7 +147,7 @@ def _select_items(keys: Sequence[Declaration], module: str, issuer: object, noti
     for item in keys:
         _check_values(item)
         if module in ("private_key", "csr"):
-            _require_accepted(item)
+            require_accepted(item)
         if _applies_to_module(item, module):
             options = _build_module_item(item, module, consumed, issuer)
             selected.append(_quote_names(options) if module in _RECOVERY_MODULES else options)
@@ -179,7 +179,7 @@ def check_option_names(item: Mapping[str, Any]) -> None:
     _refuse_unknown_options(item, set(item), set(key_schema.OPTIONS), "")
     if _has_path_for_key(item):
         raise OptionError(f"{item['path']}: key is missing; {option_hints.PATH_HINT}")
-    if "key" not in item:
+    if not item.get("key"):
         raise OptionError("an item has no option key; set it to the path of the key file, or to a PKCS#11 URI")
     _refuse_unknown_options(item, set(request), get_suboptions("csr").keys() - {"former_path"}, "request: ")
     verify = item.get("verify")
@@ -208,8 +208,8 @@ def _has_path_for_key(item: Mapping[str, Any]) -> bool:
     return "path" in item and "key" not in item
 
 
-def _require_accepted(item: Declaration) -> None:
-    """Raise OptionError for a refused item. A caller that continues with the other keys leaves it out."""
+def require_accepted(item: Declaration) -> None:
+    """Raise OptionError for an item that would give a key or certificate other than was meant."""
     if reasons := refused_items.explain(item):
         raise OptionError(f"{item.key}: {reasons}")
 

@@ -77,15 +77,20 @@ def record(host: ManagedHost, findings: Findings, origin: Origin) -> None:
     item_descriptions.update_or_report(host.vault, host.name, change)
 
 
+def check_unmanaged(unmanaged: Iterable[Declaration]) -> None:
+    """Raise OptionError unless the key of each item is a valid location."""
+    if not all(map(_has_valid_location, unmanaged)):
+        raise OptionError("keyops_keys: an item with state: unmanaged needs an absolute path or a valid URI as its key")
+
+
 def record_unmanaged(host: ManagedHost, unmanaged: Sequence[Declaration]) -> bool:
     """Record the items with ``state: unmanaged``, so that they can be deleted. Return whether any is new.
 
+    The items have passed ``check_unmanaged``.
+
     Raises:
-        OptionError: An item's key is not a valid location.
         VaultError: The vault has failed.
     """
-    if not all(map(_has_valid_location, unmanaged)):
-        raise OptionError("keyops_keys: an item with state: unmanaged needs an absolute path or a valid URI as its key")
     vault = host.vault
     if not unmanaged or vault is None or isinstance(vault, EmptyVault):  # then nothing knows of these keys
         return False

@@ -48,6 +48,15 @@ def validate(module: str, items: Sequence[Mapping[str, Any]]) -> list[Any]:
     return list(params["keys"])
 
 
+def check(module: str, items: Sequence[Mapping[str, Any]]) -> None:
+    """Raise OptionError for a value that a module would refuse. The module itself reports any advice."""
+    # A recovery adds the IDs later.
+    options = {name: option for name, option in declared_keys.get_suboptions(module).items() if name != "key_id"}
+    given = [{name: value for name, value in item.items() if name in options} for item in items]
+    if given:
+        validation.read({"keys": {"type": "list", "elements": "dict", "options": options}}, {"keys": given})
+
+
 def build_pass_lists(declared: Sequence[Declaration], issuer: object, has_groups: bool, notifies: bool) -> ModuleLists:
     """Return the lists of a provisioning pass over these keys. Without recovery groups, none is archived."""
     lists: ModuleLists = {}

@@ -54,7 +54,7 @@ def renew_crls(world: World) -> Iterator[Event]:
 def describe(world: World, moves: Sequence[Move]) -> Iterator[Event]:
     """Describe the items in the vault, unless the run is an incident."""
     history = world.history
-    declared = world.items.declared
+    declared = [item for item in world.items.declared if item.key not in world.items.mistakes]
     if world.play.read_origin and declared and not world.is_incident:
         # A rewritten file has its item's passphrase, and an item that has one counts as encrypted anyway.
         rewritten = [
@@ -117,7 +117,7 @@ def report(world: World) -> Iterator[Event]:
     sightings.record(world)
     for compare in world.comparisons:
         compare()
-    if is_first and world.scope.renews and not (world.params["only"] or world.is_incident):
+    if is_first and world.scope.renews and not (world.params["only"] or world.is_incident or world.items.mistakes):
         found_ids = {planned.row["key_id"] for planned in world.planned.values()}
         found_ids.update(row["key_id"] for row in results.list_found(world.history))
         declared = [item.coverage for item in (*world.items.declared, *world.items.unmanaged)]

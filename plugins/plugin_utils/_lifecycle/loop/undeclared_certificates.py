@@ -31,7 +31,7 @@ def find(world: World) -> dict[str, str]:
     vault = world.host.vault
     if vault is None or params["only"] or params["compromised"]:
         return {}
-    if not world.scope.renews or world.host.explain_unreadable_lists():
+    if not world.scope.renews or world.items.mistakes or world.host.explain_unreadable_lists():
         return {}
     undeclared = managed_keys.find_undeclared(vault, world.host.name, world.items.locations)
     if not undeclared or standing.read_host(vault, world.host.name).is_out_of_service:

@@ -139,7 +139,8 @@ class World:
     def list_issuers(self) -> dict[str, issuer_upkeep.IssuerOption]:
         """Return, by key, the issuers that exist."""
         issuers = {key: self.items.get_issuer(key) for key in self.items.rotated}
-        return {key: issuer for key, issuer in issuers.items() if issuer and not self.awaits_ca(key)}
+        existing = {key: issuer for key, issuer in issuers.items() if issuer and not self.awaits_ca(key)}
+        return {**existing, **self.items.list_issuers_of_mistaken()}
 
     def awaits_ca(self, key: str) -> bool:
         """Return whether a key's issuer is a CA in the controller's files that the run has yet to create."""

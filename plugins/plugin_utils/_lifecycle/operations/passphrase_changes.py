@@ -58,7 +58,7 @@ def change(
     if not items:
         return Changed()
 
-    changes = {item.key: _read_change(item) for item in items}
+    changes = {item.key: read_change(item) for item in items}
     errors = _find_policy_refusals(host, items)
     for key, wanted in changes.items():
         if refusal := stray_secrets.find_refusal(key, wanted["passphrase"]):
@@ -111,7 +111,8 @@ def _name_note(host_name: str) -> str:
     return f"unapplied passphrases {host_name}"
 
 
-def _read_change(item: Declaration) -> Change:
+def read_change(item: Declaration) -> Change:
+    """Return the change that an item with ``old_passphrase`` asks for, or raise OptionError."""
     spec = option_specs.PASSPHRASE_CHANGE
     given = {name: value for name, value in item.options.items() if name in spec}
     options, _warnings = validation.read(spec, given)  # the other modules warn of the options that stay in use

@@ -14,7 +14,6 @@ from typing import Any, cast
 from ....module_utils._base import option_specs
 from ....module_utils._base.errors import FormatError, KeyopsError, OptionError
 from ....module_utils._base.locations import spellings
-from ....module_utils._base.remedies import offer
 from ....module_utils._pki.keys import pem
 from ....module_utils._pki.usage import ca_limits, csr_profiles
 from ....module_utils._protocol import csr, key_rotation, key_services, private_key
@@ -31,10 +30,11 @@ from ..._certificates.issuer_kinds import registry
 from ..._certificates.issuer_kinds.issuer import SubjectKey
 from ..._certificates.key_facts import ForeignCertificate
 from ..._custody.owners import declared_owners
-from ..._items import declarations, refused_items, unknown_names
+from ..._items import declarations, unknown_names
 from ..._items.declarations import Declaration
-from ..declaration import derived_items, module_items
+from ..declaration import declared_keys, derived_items, described_items, mistaken_items, module_items
 from ..declaration.module_items import ModuleLists
+from ..operations import passphrase_changes
 from .actions import SCOPES
 from .planned_keys import PlannedKey
 from .rotation_rows import CheckedRow
@@ -58,16 +58,16 @@ class RotationItems:
     """The keys of one task.
 
     Attributes:
-        declared: All items, including those that are absent or that the option ``only`` excludes.
+        declared: All items with a key, including those that are absent, have a mistake, or that ``only`` excludes.
         locations: Their key references.
         unmanaged: The items with ``state: unmanaged``, which no other attribute includes.
-        selected: The items that the option ``only`` leaves.
+        selected: The items without a mistake that the option ``only`` leaves.
         rotated: By key reference, the items of key_rotation for the keys that the task considers.
         served: By key reference, the items of key_services for those with services, copies or listeners.
         has_listeners: Whether notify tasks or a handler are told of every key.
         owned: The owners of the keys in ``rotated``.
-        mistakes: By key reference, why an item cannot be used.
-        upkeep_lists: The lists of a pass over the other selected items; empty in a run that corrects none.
+        mistakes: Why the other items cannot be used (mistaken_items.py).
+        upkeep_lists: The lists of a pass over the selected items; empty in a run that corrects none.
     """
 
     def __init__(self, params: Options, declared: Sequence[Declaration], host: str) -> None:
@@ -76,50 +76,48 @@ class RotationItems:
         self._host = host
         self._scope = SCOPES[params["scope"]]
         self.has_listeners = params["notify_tasks"] is not None or params["handlers"]
-        self.declared = declarations.omit_unmanaged(declared)
+        self.declared = [item for item in declarations.omit_unmanaged(declared) if item.has_location]
         self.locations = [item.key for item in self.declared]
 
-        keys = self.declared
+        keys = declared
         if params["only"]:
             selected = {spellings.choose(text, self.locations) for text in params["only"]}
-            # An item without a key is kept to be refused, because later steps read the key of every item.
-            keys = [item for item in keys if not item.has_key or item.key in selected]
-        self.selected = keys
-        self.unmanaged = [item for item in declared if item.is_unmanaged]
-        self._convert(self.unmanaged, "private_key")  # only validates them
-        self.mistakes = refused_items.find(keys)
+            # An item whose key is unknown may be a selected one.
+            keys = [item for item in keys if item.is_unmanaged or not item.has_location or item.key in selected]
+        separated = mistaken_items.separate(keys, self._convert_all, params["issuer"])
+        self.mistakes = separated.errors
+        self.selected = declarations.omit_unmanaged(separated.usable)
+        self.unmanaged = [item for item in separated.usable if item.is_unmanaged]
+        rotated, served, self.upkeep_lists = separated.converted
 
-        rotated: list[key_rotation.KeyItem] = self._convert(keys, "key_rotation")
-        served: list[key_services.KeyItem] = self._convert(keys, "key_services")
         self.rotated = {item["key"]: item for item in rotated}
         for export in params["exports"]:  # a person gets a new certificate only in the delivery of a new key
             if export["key"] in self.rotated and self.rotated[export["key"]]["reuse_key"] is None:
                 self.rotated[export["key"]]["reuse_key"] = False
         self.served = {item["key"]: item for item in served}
-        if len(self.rotated) != len(rotated):
-            raise OptionError("keyops_keys: two items name the same key", offer("name it once", "correct"))
-        self._considered = {item.key: item for item in keys if item.key in self.rotated}
+        self._considered = {item.key: item for item in self.selected if item.key in self.rotated}
         self.owned = declared_owners.read(host, self._considered.values(), params["key_owner"])
-        self.upkeep_lists = self._build_upkeep_lists()
+        self._mistaken = {item.key: item for item in separated.mistaken if item.has_location}
 
-    def _build_upkeep_lists(self) -> ModuleLists:
-        """Return the lists of a pass over all selected items without mistakes, and add those that this shows."""
-        items = [item for item in self.selected if item.key not in self.mistakes] if self._scope.keeps_up else []
+    def _convert_all(
+        self, declared: Sequence[Declaration]
+    ) -> tuple[list[key_rotation.KeyItem], list[key_services.KeyItem], ModuleLists]:
+        """Return the items of key_rotation and key_services, and the lists of a pass; or raise OptionError."""
+        rotated = self._convert(declared, "key_rotation")
+        mistaken_items.require_distinct(rotated)
+        described_items.check_unmanaged(item for item in declared if item.is_unmanaged)
+        managed = declarations.omit_unmanaged(declared)
+        for item in managed:
+            declared_keys.require_accepted(item)
+            if item.has_old_passphrase:
+                passphrase_changes.read_change(item)
+
+        kept_up = managed if self._scope.keeps_up else []
         if not self._scope.regenerates:
-            items = [_keep_key(item) for item in items]
-
-        def build(some: Sequence[Declaration]) -> ModuleLists:
-            has_groups = bool(self._params["recovery_groups"])
-            return module_items.build_pass_lists(some, self._params["issuer"], has_groups, self.has_listeners)
-
-        with contextlib.suppress(OptionError):  # each item is then tried alone
-            return build(items)
-        for item in items:
-            try:
-                build([item])
-            except OptionError as error:
-                self.mistakes[item.key] = error.build_row()
-        return build([item for item in items if item.key not in self.mistakes])
+            kept_up = [_keep_key(item) for item in kept_up]
+        has_groups = bool(self._params["recovery_groups"])
+        lists = module_items.build_pass_lists(kept_up, self._params["issuer"], has_groups, self.has_listeners)
+        return rotated, self._convert(managed, "key_services"), lists
 
     def _convert(self, keys: Sequence[Declaration], module: str) -> list[Any]:
         """Return the validated option ``keys`` of a module for those of these declared keys that it applies to."""
@@ -147,6 +145,15 @@ class RotationItems:
     def get_issuer(self, key: str) -> dict[str, Any] | None:
         """Return the issuer of a key's next certificate, if it has one."""
         return issuers.get_issuer(self._considered[key], self._params["issuer"])
+
+    def list_issuers_of_mistaken(self) -> dict[str, dict[str, Any]]:
+        """Return, by key, the readable issuers of the items with a mistake. Their certificates still need CRLs."""
+        found = {}
+        for key, item in self._mistaken.items():
+            with contextlib.suppress(OptionError):  # the item fails anyway
+                if issuer := issuers.get_issuer(item, self._params["issuer"]):
+                    found[key] = issuer
+        return found
 
     def get_declaration(self, key: str) -> Declaration:
         """Return the item of a key that the task considers."""

@@ -7,18 +7,20 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._protocol.private_key_info import NearKeyItem, SearchOptions
 from ..._items import key_schema
+from ..._items.declarations import Declaration
 
 
-def drop_other_options(options: Mapping[str, Any]) -> dict[str, Any]:
+def drop_other_options(options: Mapping[str, Any], has_mistakes: bool = False) -> dict[str, Any]:
     """Return the unvalidated options of private_key_info without those members of items that are for other modules.
 
-    A task can then pass ``keyops_keys`` and ``keyops_audit_tokens`` as they are. A misspelt member is still refused.
+    A task can then pass ``keyops_keys`` and ``keyops_audit_tokens`` as they are. A misspelt member is still refused,
+    unless the role reports that its items have mistakes.
     """
     reduced = dict(options)
     if "tokens" in options:
@@ -26,8 +28,21 @@ def drop_other_options(options: Mapping[str, Any]) -> dict[str, Any]:
     search = options.get("search")
     if isinstance(search, Mapping) and "near_keys" in search:
         unused = set(key_schema.OPTIONS) - NearKeyItem.__annotations__.keys()
-        reduced["search"] = {**search, "near_keys": _drop_members(search["near_keys"], unused)}
+        items = search["near_keys"]
+        reduced["search"] = {
+            **search,
+            "near_keys": _keep_texts(items) if has_mistakes else _drop_members(items, unused),
+        }
     return reduced
+
+
+def _keep_texts(items: Iterable[Mapping[str, Any]]) -> list[dict[str, str]]:
+    """Return the members of ``near_keys`` that can be read, for each item whose key is known."""
+    located = [item for item in items if Declaration(item).has_location]
+    return [
+        {name: item[name] for name in NearKeyItem.__annotations__ if isinstance(item.get(name), str)}
+        for item in located
+    ]
 
 
 def _drop_members(items: object, names: Collection[str]) -> object:

@@ -273,13 +273,15 @@ class Apply(Routine[Inputs]):
         tokens = self.inputs.get("tokens", [])
         if tokens == []:
             return
-        if self._unreadable and any(map(_may_erase, tokens)):
+        has_unknown_keys = self._unreadable or not all(item.has_location for item in self._declared)
+        if has_unknown_keys and any(map(_may_erase, tokens)):
             cause = "keyops_tokens is skipped, because destroy_objects may erase unknown keys"
             self.run.report(Message("tokens-skipped", cause))
             return
 
-        items = declared_keys.select(declared_keys.read(self._options["keys"]), "private_key_info", None, False)
-        options = calls.TokenOptions(tokens=tokens, protected_keys=[item["key"] for item in items])
+        declared = declarations.omit_unmanaged(declared_keys.read(self._options["keys"]))
+        protected = [item.key for item in declared if item.has_location and not item.is_absent]
+        options = calls.TokenOptions(tokens=tokens, protected_keys=protected)
         result = self.run.call(calls.CREATE_TOKENS, options, duty="archiver")
         if not result.is_complete:
             raise Stopped(result.raw)

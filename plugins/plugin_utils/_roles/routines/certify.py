@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, TypedDict
 
 from ..._ansible import failures, item_origins
 from ..._ansible.failures import Failure
-from ..._lifecycle.declaration import declared_keys
+from ..._lifecycle.declaration import declared_keys, mistaken_items
 from ..._tasks import key_certificate
 from ..errands import calls
 from .certification import Certification, WaitingCsr
@@ -38,18 +38,23 @@ class Certify(Routine[Inputs]):
         super().__init__(run, inputs)
         self._values: CertifiedValues = {}
         self._failure: Failure | None = None
+        self._mistakes: Failure | None = None
         self._urgent: list[Failure] = []
         self._certification = Certification(run, inputs["issuer"])
 
     def proceed(self) -> None:
         run = self.run
         declared = declared_keys.read(self.inputs["keys"])
-        items = declared_keys.select(declared, "key_certificate", self.inputs["issuer"], False)
+        issuer = self.inputs["issuer"]
+        select = partial(declared_keys.select, module="key_certificate", issuer=issuer, notifies=False)
+        separated = mistaken_items.separate(declared, select, issuer)
+        self._mistakes = Failure.of_keys(separated.errors) if separated.errors else None
+        items = separated.converted
         if not items:
             return
         options = calls.CertifyOptions(keys=items, presume_requests=run.play.check_mode)
         read_origin = partial(item_origins.read, run.play.templar, run.play.variables)
-        entry = partial(key_certificate.run_for_role, declared, read_origin)
+        entry = partial(key_certificate.run_for_role, separated.usable, read_origin)
         result = run.call(calls.CERTIFY, options, duty="archiver", entry=entry)
         waiting = result.values.get("waiting", [])
         if result.failure and not (result.changed or waiting):
@@ -59,7 +64,9 @@ class Certify(Routine[Inputs]):
 
         # A key may have several items, each with another certificate.
         positions = {
-            item.choose_certificate_path(): position for position, item in enumerate(declared) if item.has_request
+            item.choose_certificate_path(): position
+            for position, item in enumerate(declared)
+            if item.has_request and item in separated.usable
         }
         csrs = []
         for row in waiting:
@@ -72,4 +79,5 @@ class Certify(Routine[Inputs]):
         self._urgent = self._certification.list_urgent_requests(rows, declared)
 
     def build_result(self) -> CertifiedValues:
-        return {**self._values, **failures.defer([self._failure, self._certification.build_failure(), *self._urgent])}
+        found = [self._mistakes, self._failure, self._certification.build_failure(), *self._urgent]
+        return {**self._values, **failures.defer(found)}

@@ -23,7 +23,7 @@ from ....module_utils._base.locations import spellings
 from ..._ansible import validation
 from ..._ansible.failures import Failure
 from ..._items.declarations import Declaration
-from ..._lifecycle.declaration import declared_keys, own_requests
+from ..._lifecycle.declaration import declared_keys, mistaken_items, module_items, own_requests
 from ..._lifecycle.declaration.own_requests import InspectedKey
 from ..._tasks.lost_key_info import find_requested
 from ..errands import calls
@@ -87,9 +87,18 @@ def complete(run: Run, declared: Sequence[Declaration], issuer: object, groups: 
     """
     # A signing key is never archived, so a call that has only those needs no login for recoveries.
     archivable = [item for item in declared if item.is_present and item.usage in (None, *NONSIGNING)]
+
+    def select_inspected(some: Sequence[Declaration]) -> list[declared_keys.ModuleItem]:
+        declared_keys.select(some, "key_recovery", issuer, False)
+        selected = declared_keys.select(some, "lost_key_info", None, False)
+        module_items.check("lost_key_info", selected)
+        return selected
+
+    separated = mistaken_items.separate(archivable, select_inspected, issuer)  # applied_keys fails the other items
+    archivable = list(separated.usable)
     if not archivable:
         return Recovery()
-    inspected = calls.KeysOptions(keys=declared_keys.select(archivable, "lost_key_info", None, False))
+    inspected = calls.KeysOptions(keys=separated.converted)
     found = require_success(run.call(calls.FIND_REQUESTED, inspected, _DUTY, entry=find_requested))  # 1
 
     keys_by_request: dict[str, list[InspectedKey]] = {}

@@ -62,4 +62,5 @@ class Serve(Routine[Inputs]):
         published_crls.maintain(self.run, [])  # a CA may have signed a CRL for the members
 
     def build_result(self) -> ServeResult:
-        return {"services": self._services.describe(), **failures.defer(self._services.list_failures())}
+        mistakes = self._services.find_mistakes(only_for_trust="distributes_after" in self.inputs)
+        return {"services": self._services.describe(), **failures.defer([*self._services.list_failures(), mistakes])}

@@ -16,7 +16,7 @@ from ..._ansible.ca_inventory import InventoryCa
 from ..._ansible.failures import Failure
 from ..._ansible.module_calls import CallResult
 from ..._items.declarations import Declaration
-from ..._lifecycle.declaration import declared_keys
+from ..._lifecycle.declaration import declared_keys, mistaken_items, module_items
 from ..._lifecycle.operations import passphrase_changes
 from ..._lifecycle.provisioning import service_outcomes
 from ..._tasks import key_services
@@ -145,7 +145,7 @@ class Services:
         from ..._lifecycle.trust import members
 
         run = self._run
-        items = declared_keys.select(self._list_declared(), "key_services", self._settings.issuer, True)
+        items = self._separate(self._list_declared(), True).converted
         membership = members.Membership(run.play, caller, name_trust_scope(run, caller), predicted_keys)
 
         def call(step: members.TrustStep) -> CallResult[members.TrustValues]:
@@ -165,6 +165,12 @@ class Services:
         self._written += written
         self._trust = TrustUpdate(written, values.get("changed_keys", ()), values.get("served", ()), result.failure)
         return self._trust
+
+    def find_mistakes(self, only_for_trust: bool) -> Failure | None:
+        """Return the failure for the items that are left out; if asked, only for those with trust files."""
+        declared = [item for item in self._declared if item.has_trust_files or not only_for_trust]
+        errors = self._separate(declared, self._settings.has_tasks).errors
+        return Failure.of_keys(errors) if errors else None
 
     def list_failures(self) -> list[Failure]:
         """Return the failures of the trust files and of the last notification."""
@@ -225,11 +231,20 @@ class Services:
     def _select_items(self, keys: Sequence[str] | None) -> list[declared_keys.ModuleItem]:
         settings = self._settings
         if keys is None:
-            has_listeners = settings.has_tasks or self.has_handler
-            return declared_keys.select(self._list_declared(), "key_services", settings.issuer, has_listeners)
+            return self._separate(self._list_declared(), settings.has_tasks or self.has_handler).converted
         wanted = set(keys)
         selected = [item for item in self._list_declared() if item.key in wanted]
-        return declared_keys.select(selected, "key_services", settings.issuer, True)
+        return self._separate(selected, True).converted
+
+    def _separate(
+        self, declared: Sequence[Declaration], notifies: bool
+    ) -> mistaken_items.Separated[list[declared_keys.ModuleItem]]:
+        def convert(some: Sequence[Declaration]) -> list[declared_keys.ModuleItem]:
+            items = declared_keys.select(some, "key_services", self._settings.issuer, notifies)
+            module_items.check("key_services", items)
+            return items
+
+        return mistaken_items.separate(declared, convert, self._settings.issuer)
 
     def _run_user_tasks(self, switched: Sequence[Mapping[str, Any]]) -> str | None:
         """Run the user's notify tasks and handlers, if there are any. Return why they have failed, or None."""

@@ -43,9 +43,12 @@ def test_result_agrees_with_key_options():
         assert has_keys_to_archive(keys) == bool(key_options(keys, "key_archive")), keys
 
 
-def test_invalid_item_is_refused():
-    with pytest.raises(AnsibleTemplatePluginError, match="unsupported option usgae"):
-        has_keys_to_archive([{"key": "/www.key", "usgae": "signature"}])
+def test_an_invalid_item_is_passed_over_and_an_invalid_list_is_refused():
+    invalid = {"key": "/www.key", "usgae": "signature"}
+    assert not has_keys_to_archive([invalid])
+    assert has_keys_to_archive([invalid, MAIL])
+    with pytest.raises(AnsibleTemplatePluginError, match="a list of keys was expected"):
+        has_keys_to_archive(["/www.key"])
 
 
 def test_items_after_the_first_archived_one_are_not_read():

@@ -9,8 +9,11 @@ from __future__ import annotations
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import refused_items
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration import declared_keys, module_items
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration import (
+    declared_keys,
+    mistaken_items,
+    module_items,
+)
 
 KEYS = [
     {"key": "/mail.key", "usage": "key_transport", "request": {"path": "/mail.csr", "subject": "CN=mail"}},
@@ -78,7 +81,8 @@ def test_a_refused_item_is_an_error_unless_the_caller_leaves_it_out(options, mes
 
     assert message in str(raised.value)
     assert "secret" not in str(raised.value)
-    assert list(refused_items.find(declared)) == ["/a.key"]
+    separated = mistaken_items.separate(declared, lambda some: module_items.convert(some, "private_key", None))
+    assert list(separated.errors) == ["/a.key"]
 
 
 def test_the_short_form_and_an_absent_item_may_have_options_of_the_csr_at_their_top_level():

@@ -734,8 +734,7 @@ def test_mistyped_paths_and_ids_are_refused_before_anything_changes(site):
     site.provision(item)
     with pytest.raises(OptionError, match=r"no key file .*/ww.key \(did you mean"):
         site.replace(item, only=[f"{site.host.folder}/ww.key"])
-    with pytest.raises(OptionError, match=r"www.key: verify: unsupported option prot.*port"):
-        site.rotate({**item, "verify": {"prot": 443}})
+    assert "www.key: verify: unsupported option prot" in site.rotate({**item, "verify": {"prot": 443}})["msg"]
     with pytest.raises(OptionError, match="Correct the ID"):
         site.rotate(item, key_ids=[read_id(item), "0" * 64])
     assert site.count_issued() == 1
