@@ -16,7 +16,7 @@ from ansible.plugins.test import core as tests
 from harness.counted_calls import count_calls
 from jinja2.nativetypes import NativeEnvironment
 
-from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
+from ansible_collections.keyops.lifecycle.plugins.filter._usable_keys import usable_keys
 from ansible_collections.keyops.lifecycle.plugins.filter.recovery_places import recovery_places
 
 ROLES = Path(__file__).resolve().parents[3] / "roles"
@@ -48,8 +48,7 @@ def test_ten_times_the_keys_are_ten_times_the_work(
 ) -> None:
     environment = NativeEnvironment()
     environment.filters.update({**core.FilterModule().filters(), **mathstuff.FilterModule().filters()})
-    for own in (key_options, recovery_places):
-        environment.filters[f"keyops.lifecycle.{own.__name__}"] = own
+    environment.filters["keyops.lifecycle.recovery_places"] = recovery_places
     # Ansible hands a list to each filter, and Jinja alone a generator.
     environment.filters["items2dict"] = lambda items: {item["key"]: item["value"] for item in items}
     environment.tests.update(tests.TestModule().tests())
@@ -59,7 +58,11 @@ def test_ten_times_the_keys_are_ten_times_the_work(
         keys = [Counted(item) for item in keys_of(number)]
         names = {"__keyops_keys": keys, "keyops_issuer": {}, **variables(keys)}
         made = []
-        calls = count_calls(lambda: made.extend(template.render(names)))
+
+        def render() -> None:
+            made.extend(template.render(names, __keyops_recovery_items=usable_keys(keys, "key_recovery")))
+
+        calls = count_calls(render)
         assert len(made) == number
         return calls
 

@@ -66,6 +66,26 @@ def test_a_missing_owner_is_reported_early_and_blocks_no_other_key(simulation, d
     assert paths[0].exists()
 
 
+@pytest.mark.parametrize(("first", "second"), [("request", "recover"), ("restore_host", "restore_host")])
+def test_an_item_with_a_mistake_blocks_the_recovery_of_no_other_key(simulation, directory, first, second):
+    paths = [directory / "first.key", directory / "second.key"]
+    items = [{"key": str(path), "usage": "key_agreement"} for path in paths]
+    assert play(simulation, "provision", {}, items).succeeded
+    for path in paths:
+        path.unlink()
+    with_mistake = [{**items[0], "pasphrase": "a long passphrase"}, items[1]]
+
+    assert not play(simulation, first, REQUEST, with_mistake).succeeded
+    agents.exchange_letters(simulation, rounds=1)
+    recovered = play(simulation, second, REQUEST, with_mistake)
+
+    assert not recovered.succeeded and "unsupported option pasphrase" in recovered.message
+    assert [path.exists() for path in paths] == [False, True]
+
+    assert play(simulation, second, REQUEST, items).succeeded
+    assert paths[0].exists()
+
+
 def test_a_directory_that_cannot_be_recreated_fails_only_its_key(simulation, directory):
     paths = [directory / "blocked" / "keys" / "first.key", directory / "free" / "second.key"]
     items = [{"key": str(path), "usage": "key_agreement"} for path in paths]
