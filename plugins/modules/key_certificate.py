@@ -18,7 +18,8 @@ description:
   - A new certificate is validated against the CSR before it is installed. It must have the same public key, be
     currently valid and, if the issuer's certificate is known, have a valid signature. Its key usage and extended key
     usage must not exceed the key's usage, so an archived key never gets a signing certificate. It must include every
-    requested extended key usage. Any other change by the issuer causes a warning.
+    requested extended key usage; one of them is enough if the certificate in use is about to expire, or lacks the
+    others too. The task then reports a problem. Any other change by the issuer causes a warning.
   - A refused certificate is not installed, but is saved in C(refused/) in the state directory. The other certificates
     are still installed. Until the CSR or O(keys[].issuer_id) changes, or another certificate is given, the task then
     fails for that key, also in check mode, instead of reporting a missing certificate.

@@ -212,7 +212,8 @@ def build_plan(
     if not plan.is_renewal:  # an existing CA keeps its limits
         _require_complete_limits(item)
     refusal_note = inspection["refused"]
-    if csr and refusal_note["order"] == csr.compute_order_digest(item, inspection):
+    is_refused = csr and refusal_note["order"] == csr.compute_order_digest(item, inspection)
+    if is_refused and not issued.is_obsolete_refusal(refusal_note["problem"]):
         refusal = CertificateRefused(describe.escape_for_display(refusal_note["problem"]))
         return replace(plan, refusal=refusal, refusal_note=refusal_note)
     return plan
@@ -221,7 +222,7 @@ def build_plan(
 def _check_granted_content(
     item: KeyItem, inspection: InspectionRow, csr: HostCsr, current: IssuedCertificate
 ) -> list[Message]:
-    """Return the problems of a certificate in use that was ordered with this CSR, and lacks its names or extensions."""
+    """Return the problems of a certificate in use that was ordered with this CSR, and lacks what that requests."""
     if inspection["asked"] != csr.digest or rotation_files.is_successor_name(item["certificate"]):
         return []
     try:
@@ -231,6 +232,9 @@ def _check_granted_content(
     found = requested_extensions.check(current, csr.content, item["certificate"])
     if missing:
         found.append(replacements.describe_missing_names(item["certificate"], missing))
+    purposes = issued.list_missing_purposes(current.facts, csr.content)
+    if purposes:
+        found.append(replacements.describe_missing_purposes(item["certificate"], purposes))
     return [replace(message, place=item["key"] or item["certificate"], key_id=csr.content.key_id) for message in found]
 
 

@@ -8,7 +8,7 @@
 2. it is not currently valid;
 3. it has no key usage, or one that the CSR does not request, so an archived key never gets a signing certificate.
    A certificate for TLS alone may add what CAs commonly add (``usages.is_for_tls``);
-4. it has an extended key usage that the key's usage does not allow, or lacks one that the CSR requests
+4. it has an extended key usage that the key's usage does not allow, or none of those that the CSR requests
    (for encryption keys, see _pki/usage/usages.py);
 5. it is a CA certificate, and none was requested;
 6. its issuer has not signed it, where the issuer's certificate is known. An algorithm that the library cannot verify
@@ -53,6 +53,11 @@ except ImportError as error:
 _OPTIONAL_FOR_MAIL = frozenset({"dataEncipherment", "nonRepudiation"})
 #: The refusal of ``require_currently_valid``. A host's note of a refusal keeps only this text.
 _NOT_VALID = re.compile(r"it is not currently valid \(valid from ([-0-9T:]+Z) to ([-0-9T:]+Z)\)")
+
+
+def is_obsolete_refusal(reason: str) -> bool:
+    """Return whether an earlier release has refused a certificate for good, because it lacked a purpose."""
+    return ", and lacks the requested " in reason
 
 
 def is_valid_despite_refusal(reason: str, now: datetime.datetime) -> bool:
@@ -202,7 +207,7 @@ def validate(certificate: IssuedCertificate, terms: Requirements, path: str) -> 
         raise CertificateRefused(f"it is the certificate of another key ({facts.key_id[:16]}...)")
     certificate.require_currently_valid()  # 2
 
-    _require_requested_purposes(facts, requested)  # 4
+    _require_any_requested_purpose(facts, requested)  # 4
     excess_usages = []
     if terms.usage:
         excess_usages = _check_excess_usages(facts, terms, terms.usage)  # 3, 4
@@ -224,17 +229,20 @@ def validate(certificate: IssuedCertificate, terms: Requirements, path: str) -> 
     return found
 
 
-def _require_requested_purposes(facts: CertificateFacts, requested: Content) -> None:
-    """Raise CertificateRefused if the certificate has extended key usages, but lacks one that the CSR requests."""
+def list_missing_purposes(facts: CertificateFacts, requested: Content) -> list[str]:
+    """Return the names of the requested extended key usages that a certificate lacks. Without any, it allows all."""
     granted = facts.extended_key_usage
-    if not granted:
-        return
-    lacking = [oid for oid in requested.purposes if oid not in granted]
-    if lacking:
-        names = _format_purposes(lacking)
+    return [usages.format_extended_key_usage(oid) for oid in requested.purposes if granted and oid not in granted]
+
+
+def _require_any_requested_purpose(facts: CertificateFacts, requested: Content) -> None:
+    """Raise CertificateRefused if no client could use the certificate. replacements.py judges a partial loss."""
+    missing = list_missing_purposes(facts, requested)
+    if missing and len(missing) == len(requested.purposes):
+        names = ", ".join(missing)
         raise CertificateRefused(
-            f"it is for {_format_purposes(granted)}, and lacks the requested {names}. If the CA does not issue that, "
-            f"remove {names} from the key's request.extended_key_usage"
+            f"it is only for {_format_purposes(facts.extended_key_usage or ())}, and not for the requested {names}. "
+            "Correct the CA, or the key's purpose or request.extended_key_usage"
         )
 
 

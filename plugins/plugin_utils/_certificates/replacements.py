@@ -7,6 +7,7 @@
 | the new certificate                                            | is less usable if the one in use |
 |----------------------------------------------------------------|----------------------------------|
 | lacks a requested name                                         | has that name                    |
+| lacks a requested purpose (extended key usage)                 | has it, or there is none         |
 | lacks a requested limit of a CA                                | has that limit, or there is none |
 | has no chain, and is from no known root                        | has a chain                      |
 | is not under the system roots, and no move is ordered          | is under them                    |
@@ -192,6 +193,16 @@ def describe_missing_names(path: str, names: Sequence[str]) -> Message:
     return Message("certificate-lacks-names", cause, remedy + ", or correct the CA and renew the certificate")
 
 
+def describe_missing_purposes(path: str, purposes: Sequence[str]) -> Message:
+    """Return the message about a certificate that lacks requested extended key usages."""
+    names = ", ".join(purposes)
+    remedy = offer(
+        f"If the CA does not issue that, remove {names} from the key's request.extended_key_usage", "correct"
+    )
+    remedy += ", or change its purpose. Otherwise correct the CA and renew the certificate"
+    return Message("certificate-lacks-names", f"{path}: the certificate lacks the requested purpose {names}", remedy)
+
+
 def _is_comparable(new: Candidate, in_use: IssuedCertificate) -> bool:
     """Return whether the certificate in use sets a standard. A placeholder and an unparsable one do not."""
     try:
@@ -212,6 +223,11 @@ def _compare_request(new: Candidate, in_use: IssuedCertificate | None) -> Iterat
     if names:
         is_loss = in_use is not None and not set(names).issubset(list_missing_names(in_use, requested))
         yield Defect(describe_missing_names(new.path, names), is_loss)
+
+    purposes = issued.list_missing_purposes(new.certificate.facts, requested)
+    if purposes:
+        is_loss = in_use is None or not set(purposes).issubset(issued.list_missing_purposes(in_use.facts, requested))
+        yield Defect(describe_missing_purposes(new.path, purposes), is_loss)
 
     limits = _list_missing_limits(new.certificate, requested)
     if limits:

@@ -70,7 +70,8 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "certificate-lacks-names",
         Kind.REFUSAL,
-        "A certificate lacks a requested name. If no better one can stay in use, it is installed, and is a problem",
+        "A certificate lacks a requested name or purpose. If no better one can stay in use, it is installed, and is a "
+        "problem",
         "Remove what the CA does not certify from the item, or correct the CA and renew the certificate",
     ),
     Entry(

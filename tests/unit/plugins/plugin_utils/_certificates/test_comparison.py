@@ -16,6 +16,7 @@ from cryptography import x509
 from issuers.authorities import authority, create_csr, signed_by_openssl
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import CertificateRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.messages import Message
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.certification import refused_certificates
@@ -74,6 +75,23 @@ def test_a_missing_name_is_a_loss_only_if_the_certificate_in_use_has_it(pki):
     assert list_losses(new, pki.issue()) == {"certificate-lacks-names": True}
     assert list_losses(new, pki.issue(ONE_NAME)) == {"certificate-lacks-names": False}
     assert list_losses(new, None) == {"certificate-lacks-names": False}
+
+
+def test_a_missing_purpose_is_refused_until_the_last_two_days(pki):
+    csr = create_csr(pki.folder, "both", BOTH_NAMES, "extendedKeyUsage=serverAuth,clientAuth")
+    for_servers = pki.issue("extendedKeyUsage=serverAuth", csr=csr)
+    new = pki.offer(for_servers, csr)
+    assert list_losses(new, for_servers) == {"certificate-lacks-names": False}
+    assert list_losses(new, None) == {"certificate-lacks-names": True}
+
+    terms = issued.Requirements(new.requested, None)
+    issued.validate(for_servers, terms, "/www.pem")
+    defects = replacements.compare(new, pki.issue(csr=csr), TrustedRoots())
+    assert "clientAuth" in str(replacements.find_refusal(defects, True))
+    assert replacements.find_refusal(defects, True, Standing.EXPIRES_SOON) is None
+
+    with pytest.raises(CertificateRefused, match="only for codeSigning"):
+        issued.validate(pki.issue("extendedKeyUsage=codeSigning", csr=csr), terms, "/www.pem")
 
 
 @pytest.mark.parametrize("names", ["DNS:*.example.com", "DNS:WWW.example.com,DNS:shop.example.com,DNS:example.com"])

@@ -128,7 +128,7 @@ def test_the_remedy_for_a_missing_purpose_works(web: Web, rotates: bool, monkeyp
 
     def run() -> str:
         try:
-            return str(web.rotate(force=True)) if rotates else web.provision()
+            return str(web.rotate(force=True)["outcomes"]) if rotates else web.provision()
         except KeyopsError as error:
             return str(error)
 
