@@ -336,9 +336,15 @@ def _compare_with_archives(desired: ArchiveDecision, vault_facts: KeysInVault, s
 def withhold_sealing(
     decision: ArchiveDecision, vault_facts: KeysInVault, host: str, error: ArchiveRefusal
 ) -> ArchiveDecision:
-    """Return what happens instead to a key that must not be sealed to the task's groups, or in its vault.
+    """Return what happens instead to a key that must not be sealed to the task's groups, or in its vault."""
+    kept = keep_archive(decision, vault_facts, host)
+    return kept or ArchiveDecision(decision.index, decision.row, "refused", error.build_row())
 
-    An archive that is otherwise up to date stays in use, so that the key's certificate can still be renewed.
+
+def keep_archive(decision: ArchiveDecision, vault_facts: KeysInVault, host: str) -> ArchiveDecision | None:
+    """Return the decision with which a key keeps its archive and its groups, or None if it has to be sealed.
+
+    An archive that is otherwise up to date can stay in use, so that the key's certificate can still be renewed.
     """
     if decision.outdated and {"recovery_groups", "certificates"}.issuperset(decision.outdated):
         outdated = tuple(name for name in decision.outdated if name != "recovery_groups")
@@ -348,8 +354,7 @@ def withhold_sealing(
             return replace(decision, state="archived", revision=archive, outdated=())
         if archive.host == host:
             return replace(decision, revision=archive, outdated=outdated)
-    refusal = error.build_row()
-    return ArchiveDecision(decision.index, decision.row, "refused", refusal)
+    return None
 
 
 def find_new_agents(key_id: str, vault_facts: KeysInVault, agent_ids: Collection[str]) -> list[str]:

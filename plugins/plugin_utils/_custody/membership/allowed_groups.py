@@ -44,6 +44,8 @@ _KEYS_PER_BATCH = 64
 _NEW_VAULT = "new vault"
 #: The ID of the advice that ``find_refusal`` returns if only a pending change is in the way.
 PENDING = "group-change-pending"
+#: The ID of its refusal of a group that ``agents`` has yet to record.
+UNRECORDED = "unrecorded-group"
 
 
 def identify(group: RecoveryGroup | RecordedGroup) -> Membership:

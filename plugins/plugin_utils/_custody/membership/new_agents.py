@@ -19,7 +19,7 @@ from ....module_utils._pki.statements.letter_statement import DECLINED
 from ....module_utils._protocol.common import GroupOption
 from ..._state.ledger.entries import handover_notes
 from ..._state.vault.contract import Vault
-from ..archive.archive_decisions import find_new_agents
+from ..archive.archive_decisions import ArchiveDecision, find_new_agents, keep_archive
 from ..archive.keys_in_vault import KeysInVault
 from . import handover_states
 from .roster import Roster, build_roster
@@ -88,6 +88,18 @@ def review_pending(advice: Message, key_id: str, known: KeysInVault, options: Se
         return advice
     cause = f"{advice.cause}. Until then, the agents in the inventory cannot recover such a key without former agents"
     return Message("group-change-without-quorum", cause, advice.remedy)
+
+
+def review_unrecorded(
+    refusal: Message, decision: ArchiveDecision, known: KeysInVault, host: str, options: Sequence[GroupOption]
+) -> Message:
+    """Return the refusal of an unrecorded group if the key has to be sealed, and otherwise only advice.
+
+    A key has to be sealed unless it can keep an archive that the inventory's agents can recover.
+    """
+    if keep_archive(decision, known, host) and _is_recoverable(decision.key_id, known, build_roster(options)):
+        return Message("group-change-pending", f"{refusal.cause}. Archived keys keep their groups", refusal.remedy)
+    return refusal
 
 
 def _is_recoverable(key_id: str, known: KeysInVault, roster: Roster) -> bool:

@@ -249,6 +249,8 @@ def read_obstacles(job: Archiving, facts: Facts, draft: Sequence[ArchiveDecision
         refusal = doubt or find_refusal(allowed_groups.list_current(revisions, host.name))
         if refusal and refusal.id == allowed_groups.PENDING:
             refusal = new_agents.review_pending(refusal, decision.key_id, in_vault, options)
+        elif refusal and refusal.id == allowed_groups.UNRECORDED:
+            refusal = new_agents.review_unrecorded(refusal, decision, in_vault, host.name, options)
         if refusal:
             refusals[decision.index] = refusal
     return Obstacles(being_destroyed, doubt, refusals)

@@ -131,7 +131,7 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "group-change-pending",
         Kind.ADVICE,
-        "A change of a group awaits its agents' replies, and `agents` fails until it has them. Archived keys keep "
+        "A change of a group has yet to be recorded by `agents`, or awaits its agents' replies. Archived keys keep "
         "their group meanwhile, and the agents who stay can recover them",
         "Run `agents`, and collect the replies to its letters",
         is_about_host=False,

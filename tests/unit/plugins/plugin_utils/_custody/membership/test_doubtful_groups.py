@@ -170,11 +170,28 @@ def test_an_archived_key_keeps_its_groups_until_an_added_one_is_recorded(host, a
     groups = [build_group(agents), build_group(agents[:2], "escrow")]
     row = archive(host, "old", *groups)
     assert not row["changed"] and not row["refusal"]
-    assert [message.id for message in reported] == ["unrecorded-group"]
+    assert [message.id for message in reported] == ["group-change-pending"]
 
     run_agents(host, *groups)
 
     assert archive(host, "old", *groups)["changed"]
+
+
+def test_an_unrecorded_group_is_refused_for_a_key_that_its_agents_cannot_recover(host, agents, reported):
+    keys = [{"key": str(host.folder / "old.key"), "usage": "key_agreement"}]
+    groups = [{**build_group(agents[:1]), "threshold": 1}]
+
+    host.run("key_archive", keys=keys, key_owner="alice", recovery_groups=groups, minimum_threshold=1)
+
+    assert [message.id for message in reported] == ["unrecorded-group"]
+
+
+def test_an_unrecorded_group_is_refused_for_a_key_that_gets_another_owner(host, agents):
+    keys = [{"key": str(host.folder / "old.key"), "usage": "key_agreement", "former_owner": "alice"}]
+
+    result = host.run("key_archive", keys=keys, key_owner="bob", recovery_groups=[build_group(agents[:2])])
+
+    assert result["error_class"] == "RecoveryGroupRefused" and "unrecorded-group" in result["msg"]
 
 
 def test_a_declined_group_gets_no_new_key(host, agents, reported):
