@@ -107,6 +107,8 @@ class _OptionalRequest(TypedDict, total=False):
     other_files: list[str]
     #: The locations of the items that are not in this step. No pattern matches them.
     unmatched: list[str]
+    #: The IDs of the keys that this run has generated.
+    generated: list[str]
 
 
 class FactsRequest(_OptionalRequest):
@@ -206,6 +208,8 @@ class FactsReply(_OptionalFacts):
 class _OptionalSealRequest(TypedDict, total=False):
     #: Only answer the challenges, because the vault has the sealed keys.
     answers_only: bool
+    #: As in ``FactsRequest``.
+    generated: list[str]
 
 
 class SealRequest(_OptionalSealRequest):

@@ -169,7 +169,7 @@ def _examine_declared(
         further_items: list[protocol.KeyItem] = [{**items[index], "key": key} for key, index in indexes.items()]
 
         extended_task = replace(task, params={**task.params, "keys": [*items, *further_items]})
-        examined, unexamined = examine_keys(extended_task, stores, expected)
+        examined, unexamined = examine_keys(extended_task, stores, expected, generated_ids=request.get("generated", ()))
         messages.report(*unexamined)
         opened = stores.collect_certificates().opened
         if task.params["predecessors"]:

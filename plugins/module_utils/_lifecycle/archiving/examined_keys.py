@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 
 from ..._base import messages, receipt_files
@@ -22,6 +22,7 @@ from ..._base.errors import (
 )
 from ..._base.formats.names import join_first
 from ..._base.host_task import HostTask
+from ..._base.locations.location import KeyLocation
 from ..._base.messages import Message
 from ..._base.model import KeyFacts, Receipt
 from ..._base.remedies import offer
@@ -77,6 +78,7 @@ def examine_keys(
     stores: OpenStores,
     expected: Iterable[str] = (),
     opened_before: Iterable[str] = (),
+    generated_ids: Collection[str] = (),
 ) -> tuple[list[ExaminedKey], list[Message]]:
     """Evaluate whether each key may be archived, and return the results and the evidence that was not examined.
 
@@ -85,6 +87,7 @@ def examine_keys(
     Args:
         expected: The paths or URIs of archived keys, which are reported as lost if missing.
         opened_before: The digests of the PKCS#12 files whose certificates an earlier step has evaluated.
+        generated_ids: The IDs of the keys that an earlier step of this run has generated.
     """
     items = task.params["keys"]
     expected_locations = set(expected)
@@ -94,7 +97,7 @@ def examine_keys(
     all_facts = keys_to_archive.read_public_facts(items, optional_locations, stores)
     existing = [(item, facts) for item, facts in zip(items, all_facts) if facts]
     keys_to_archive.check_duplicates(existing)
-    examined_existing, unexamined = examine_existing_keys(task, stores, existing, opened_before)
+    examined_existing, unexamined = examine_existing_keys(task, stores, existing, opened_before, generated_ids)
 
     remaining = iter(examined_existing)
     examined = []
@@ -108,10 +111,11 @@ def examine_existing_keys(
     stores: OpenStores,
     existing: list[tuple[KeyItem, KeyFacts]],
     opened_before: Iterable[str] = (),
+    generated_ids: Collection[str] = (),
 ) -> tuple[list[ExaminedKey], list[Message]]:
     """Evaluate keys whose public facts were read, as ``examine_keys`` does."""
     vouched = vouched_certificates.parse(task.params["vouched_certificates"])
-    subjects = [_build_evidence_subject(item, facts, vouched) for item, facts in existing]
+    subjects = [_build_evidence_subject(item, facts, vouched, generated_ids) for item, facts in existing]
     in_stores = stores.collect_certificates()
     # Each call has only some of the keys, and these files may belong to the others.
     findings = Findings(in_stores.certificates, opened=in_stores.opened.union(opened_before))
@@ -207,7 +211,9 @@ def _require_absolute_paths(option: str, paths: list[str]) -> None:
             raise OptionError(f"{option}: {path!r} is not an absolute path; begin it with /")
 
 
-def _build_evidence_subject(item: KeyItem, facts: KeyFacts, vouched: frozenset[str]) -> evidences.KeyToExamine:
+def _build_evidence_subject(
+    item: KeyItem, facts: KeyFacts, vouched: frozenset[str], generated_ids: Collection[str]
+) -> evidences.KeyToExamine:
     """Bundle a key's path, ``usage`` option and configured certificates for the search for signs that it signs."""
     path = reference.find_file(item["key"])
     named = evidences.read_named_certificates(item["certificates"])
@@ -224,6 +230,7 @@ def _build_evidence_subject(item: KeyItem, facts: KeyFacts, vouched: frozenset[s
         matched_by=item.get("_matched_by"),
         vouched=vouched,
         installed=installed,
+        is_new=facts.key_id in generated_ids or KeyLocation.of_item(item).is_successor,
     )
 
 

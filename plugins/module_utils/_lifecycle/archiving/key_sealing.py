@@ -27,7 +27,9 @@ def run(task: HostTask[protocol.Options], stores: OpenStores) -> FlowResult[prot
     groups = parse_groups(task.params["recovery_groups"], task.params["minimum_threshold"], times.now())
     request = task.read_relay(protocol.SEAL)
     challenges = request["challenges"]
-    examined, _unexamined = examine_keys(task, stores, opened_before=request.get("opened", ()))
+    examined, _unexamined = examine_keys(
+        task, stores, opened_before=request.get("opened", ()), generated_ids=request.get("generated", ())
+    )
 
     requested = {}
     for key in examined:

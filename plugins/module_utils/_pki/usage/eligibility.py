@@ -26,7 +26,8 @@ list to usage.md.
     agreement), or both kinds.
 12. ForeignCertificateRefused: a file that was given for this key contains certificates or CSRs, but none for this key.
 13. EvidenceNotReadable: a file in the key's directory is or may be a certificate, CSR or SSH key, and cannot be read
-    (truncated, damaged, encrypted or too large).
+    (truncated, damaged, encrypted or too large). That does not count against a key with a usage mark that this host
+    has archived or is generating.
 14. DeclaredUsageOnlyRefused: the declared usage is not confirmed by a usage in the key, a receipt, a certificate or a
     CSR. ``accept_declared_usage`` skips only this step. A key file that Windows marked for all uses (0x90) is accepted
     only with a certificate.
@@ -381,8 +382,13 @@ def _check_named_files(evidence: Evidence) -> None:
 
 
 def _check_evidence_readable(evidence: Evidence) -> None:
-    """Refuse to archive a key if an unreadable file in its directory may be a certificate that allows signing."""
-    if evidence.not_readable:
+    """Refuse to archive a key if an unreadable file in its directory may be a certificate that allows signing.
+
+    Nobody has had the chance to certify a new key. A key with a receipt is in the vault already, so a refusal would
+    keep nothing out. The mark alone is not enough: the key may have been certified before its first archiving.
+    """
+    has_known_history = evidence.facts.bound_usage and (evidence.is_new or evidence.receipt_usage)
+    if evidence.not_readable and not has_known_history:
         raise EvidenceNotReadable(
             f"{_describe_key(evidence)}: the key's directory contains an unreadable file that may be a certificate "
             f"that allows signing: {evidence.unreadable_message}"

@@ -43,6 +43,7 @@ class KeyToExamine:
         matched_by: The pattern that has matched the key, from ``KeyPattern.encode``.
         vouched: The result of ``vouched_certificates.parse``; None if the task has no such option.
         installed: All certificates in the key's file ``certificate``, from which its chain is taken.
+        is_new: See ``Evidence``.
     """
 
     facts: KeyFacts
@@ -53,6 +54,7 @@ class KeyToExamine:
     matched_by: str | None = None
     vouched: frozenset[str] | None = None
     installed: tuple[CertificateFacts, ...] = ()
+    is_new: bool = False
 
 
 @dataclass(frozen=True)
@@ -268,6 +270,7 @@ def _build_evidence(
         nearby=tuple(certificate for certificate in found.values() if certificate.der not in named),
         accept_declared_usage=subject.accept_declared_usage,
         vouched=subject.vouched,
+        is_new=subject.is_new,
     )
 
 

@@ -95,6 +95,7 @@ class Evidence:
         issued: The certificates of other keys that this key has signed. Set only if ``may_need_vouching``.
         in_key_files: The key's certificates that share a PEM file with a private key. Set under the same condition.
         ca_certificates: The DER certificates of CAs that share a file with one of the key's. They prove no usage.
+        is_new: Whether this host is generating the key: this run has generated it, or it waits as a successor.
     """
 
     facts: KeyFacts
@@ -110,6 +111,7 @@ class Evidence:
     issued: tuple[CertificateFacts, ...] = ()
     in_key_files: tuple[CertificateFacts, ...] = ()
     ca_certificates: frozenset[bytes] = field(default=frozenset(), repr=False)
+    is_new: bool = False
 
     @property
     def own_certificates(self) -> tuple[CertificateFacts, ...]:

@@ -46,6 +46,7 @@ class Archiving(KeyJob[protocol.KeyItem]):
             before its application's first start.
         settled: The locations at which no key counts as overwritten: the item has ``lost: replace``, or this run has
             generated the key.
+        generated_ids: The IDs of the keys that this run has generated. No unreadable file can be their certificate.
     """
 
     settings: protocol.ArchiveSettings = field(repr=False)
@@ -60,6 +61,7 @@ class Archiving(KeyJob[protocol.KeyItem]):
     reports_takeovers: bool = False
     requires_directories: bool = False
     settled: Collection[str] = ()
+    generated_ids: Collection[str] = ()
 
 
 @dataclass(frozen=True)

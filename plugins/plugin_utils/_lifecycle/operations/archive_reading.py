@@ -122,6 +122,8 @@ def _ask_host(job: Archiving, expected: lost_keys.ExpectedKeys) -> Reply:
     request = protocol.FactsRequest(belongs=sorted(expected.in_task), reserved=reserved)
     if job.other_files:
         request["other_files"] = list(job.other_files)
+    if job.generated_ids:
+        request["generated"] = sorted(job.generated_ids)
     if job.patterns:
         request["unmatched"] = list(job.placement.reserved_locations)
     return host.connection.call(protocol.FACTS, request, False, keys=[*job.items, *job.patterns])

@@ -10,7 +10,7 @@ objects, or an archive for which the next run finds no receipt.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from ....module_utils._base.formats import canonical
@@ -43,6 +43,7 @@ class ArchiveStorage:
         items: The item of each key, at the index of its decision.
         evaluated_files: The digests of the PKCS#12 files whose certificates the host has evaluated, for all keys.
         event_detail: Text for the event log.
+        generated_ids: The IDs of the keys that this run has generated.
     """
 
     host: ManagedHost
@@ -51,6 +52,7 @@ class ArchiveStorage:
     items: Sequence[protocol.KeyItem] = field(repr=False)
     evaluated_files: list[str]
     event_detail: str
+    generated_ids: Collection[str] = ()
 
     def seal(self, batch: list[ArchiveDecision]) -> dict[str, Record]:
         """Have the host encrypt a batch of private keys, store them in the vault, and confirm that to the host."""
@@ -60,6 +62,8 @@ class ArchiveStorage:
         owners = {decision.key_id: decision.key_owner for decision in batch}
         with host.log.refusals_recorded("archive", [decision.key_id for decision in batch]):
             request = protocol.SealRequest(challenges=challenges, opened=self.evaluated_files)
+            if generated := [key_id for key_id in challenges if key_id in self.generated_ids]:
+                request["generated"] = generated
             reply = self.sealer.seal(request, items)  # 5
             sealed = new_archives.read_sealed_keys(reply["sealed"], expected_answers, owners, self.agents.groups)
 

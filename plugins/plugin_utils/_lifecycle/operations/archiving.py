@@ -147,7 +147,9 @@ def archive(job: Archiving, facts: Reply | None = None) -> Archived:
             messages.report(archive_results.describe_skipped(plan.refused))
 
         evaluated_files = report.reply.relay.get("opened", [])
-        storage = ArchiveStorage(job.host, job.sealer, agents, known.keys.items, evaluated_files, _summarize(reported))
+        storage = ArchiveStorage(
+            job.host, job.sealer, agents, known.keys.items, evaluated_files, _summarize(reported), job.generated_ids
+        )
         messages.report(*locations.warnings)
         written = archive_writing.store(job, report, known.in_vault, plan, storage, CHUNK)  # 5 to 9
         return _report_failures(job, report, plan, _build_outcome(job.host, report, plan, written))  # 10

@@ -325,6 +325,10 @@ class ProvisioningPass:
         absent = {row["key"] for row in self._outcome.generated.rows if row["state"] == "absent"}
         settled = {item["key"] for item in self._items["private_key"] if item["lost"] == "replace"}
         settled.update(row["key"] for row in self._outcome.generated.rows if row["action"] == "created")
+        new_rows = [row for row in self._outcome.generated.rows if row["action"] in NEW_KEY_ACTIONS]
+        generated_ids = {row["key_id"] for row in new_rows if row["key_id"]}
+        if facts and any(row["refusal"] and row["key_id"] in generated_ids for row in facts.results):
+            facts = None  # the host has made this report without knowing which keys are new
 
         def archive(items: Sequence[key_archive.KeyItem]) -> Archived:
             job = archiving.Archiving(
@@ -337,6 +341,7 @@ class ProvisioningPass:
                 certified_ids=certified_ids,
                 absent=absent,
                 settled=settled,
+                generated_ids=generated_ids,
             )
             return archiving.archive(job, facts if len(items) == len(all_items) else None)
 

@@ -68,6 +68,10 @@ ARCHIVABLE = {
     "usage in the key": Evidence(TRANSPORT_KEY),
     "usage in a token's attributes": Evidence(key("key_transport", container="token")),
     "usage in the receipt": Evidence(key(), receipt_usage="key_transport"),
+    "new key beside an unreadable file": Evidence(TRANSPORT_KEY, not_readable=UNREADABLE, is_new=True),
+    "archived key beside an unreadable file": Evidence(
+        TRANSPORT_KEY, receipt_usage="key_transport", not_readable=UNREADABLE
+    ),
     "usage of the key type": Evidence(key(algorithm="ml-kem-768")),
     "declared and vouched for": Evidence(key(), "key_transport", accept_declared_usage=True),
     "declared, with a CSR": Evidence(key(), "key_transport", named=(csr(ENCIPHER),)),
@@ -97,6 +101,9 @@ NOT_ARCHIVABLE = [
     (certified(("keyAgreement",)), errors.UsageConflictRefused),
     (Evidence(TRANSPORT_KEY, named=(OTHER_CERTIFICATE,)), errors.ForeignCertificateRefused),
     (Evidence(TRANSPORT_KEY, not_readable=UNREADABLE), errors.EvidenceNotReadable),
+    (Evidence(key(), receipt_usage="key_transport", not_readable=UNREADABLE), errors.EvidenceNotReadable),
+    (Evidence(key(), "key_transport", not_readable=UNREADABLE, is_new=True), errors.EvidenceNotReadable),
+    (replace(certified(SIGN + ENCIPHER), is_new=True), errors.SigningCertificateRefused),
     (Evidence(key(), "key_transport"), errors.DeclaredUsageOnlyRefused),
     (Evidence(WINDOWS_KEY, "key_transport", accept_declared_usage=True), errors.DeclaredUsageOnlyRefused),
     (Evidence(WINDOWS_KEY, "key_transport", named=(csr(ENCIPHER),)), errors.DeclaredUsageOnlyRefused),

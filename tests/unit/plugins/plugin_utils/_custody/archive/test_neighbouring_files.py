@@ -12,6 +12,7 @@ import pytest
 from plays import host_side, story
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_locations import key_locations
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import EvidenceNotReadable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import certificate_reading
 
 PASSPHRASE = "the keystore's own"
@@ -72,6 +73,34 @@ def test_an_unreadable_keystore_is_still_refused(
     result = archive(scene, host, {"key": str(host.folder / "tls.p12"), "passphrase": passphrase})
     assert result["error_class"] == "EvidenceNotReadable"
     assert remedy in result["msg"]
+
+
+def test_an_unreadable_keystore_only_warns_once_the_key_is_archived(scene: story.Scene, host: story.Machine) -> None:
+    archive(scene, host)
+    write_keystore(scene, host.folder / "other.p12")
+    result = archive(scene, host)
+    assert result["results"][0]["state"] == "archived"
+    assert "other.p12" in str(result["warnings"])
+
+
+@pytest.mark.parametrize("check_mode", [False, True])
+def test_an_unreadable_keystore_refuses_only_an_older_key(
+    scene: story.Scene, host: story.Machine, check_mode: bool
+) -> None:
+    write_keystore(scene, host.folder / "other.p12")
+    old, new = ({"key": str(host.folder / name), "usage": "key_agreement"} for name in ("mail.key", "new.key"))
+    options = {"key_owner": "alice", "recovery_groups": scene.groups(), "check_mode": check_mode}
+
+    assert host.run("provision", keys=[new], **options)["changed"]
+    with pytest.raises(EvidenceNotReadable):
+        host.run("provision", keys=[old], **options)
+
+
+def test_an_unreadable_keystore_does_not_refuse_a_successor(scene: story.Scene, host: story.Machine) -> None:
+    write_keystore(scene, host.folder / "other.p12")
+    successor = (host.folder / "mail.key").rename(host.folder / "mail.key.next")
+    result = host.run("key_archive", keys=[{"key": str(successor)}], key_owner="alice", recovery_groups=scene.groups())
+    assert result["results"][0]["state"] == "archived"
 
 
 def test_a_certificate_in_a_declared_keystore_is_evidence(scene: story.Scene, host: story.Machine) -> None:
