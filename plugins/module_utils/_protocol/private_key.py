@@ -135,8 +135,9 @@ class ProvisionRequest(TypedDict, total=False):
     checked: dict[str, CheckedKey]
     #: For the keys with ``through_memory``. None is generated in memory without it.
     presealing: Presealing
-    #: The locations on tokens whose keys this task archives next. No key is generated there that cannot be archived.
-    to_archive: list[str]
+    #: By location, the option ``certificates`` of each key that this task must archive next. No key is generated there
+    #: that cannot be archived.
+    to_archive: dict[str, list[str]]
     #: The locations whose keys this task archives next with secret sharing. None is generated without its library.
     to_split: list[str]
     #: By the path of each key file that this task archives next, its option ``accept_declared_usage``.

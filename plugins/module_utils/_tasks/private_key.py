@@ -22,7 +22,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from .._base import messages, receipt_files
-from .._base.errors import KeyExists
+from .._base.errors import KeyExists, KeyopsError
 from .._base.formats import canonical
 from .._base.host_task import AnyFlowResult, FlowResult, HostTask
 from .._base.locations import spellings
@@ -97,6 +97,7 @@ def _provision(
     if question is not None:
         return FlowResult(False, [key_report.report_unchanged(decision) for decision in decisions], relay=question)
     _require_secret_sharing(decisions, set(request.get("to_split", ())))
+    _require_archivable(decisions, request.get("to_archive", {}))
     question = questions.ask_for_confirmation(decisions, task.step, request)
     if question is not None:
         return FlowResult(False, _report_pending(decisions, request), relay=question)
@@ -222,6 +223,21 @@ def _require_secret_sharing(decisions: Sequence[PlannedAction], locations: Colle
             from .._custody.sealing import shares_split
 
             shares_split.require_library(decision.spec.key)
+
+
+def _require_archivable(decisions: Sequence[PlannedAction], to_archive: Mapping[str, Sequence[str]]) -> None:
+    """Raise the error of a key that would be generated, and that this host would then refuse to archive."""
+    for decision in decisions:
+        key = decision.spec.key
+        if decision.action in ("create", "replace") and key in to_archive:
+            # Not at the top: a run without new keys needs no evidence.
+            from .._lifecycle.archiving import examined_keys
+
+            try:
+                examined_keys.check_future_key(key, to_archive[key])
+            except KeyopsError as error:
+                cause = f"{key} was not generated, because it could not be archived: {error.cause}"
+                raise type(error)(cause, error.remedy) from error
 
 
 def _find_namesakes(specs: Sequence[KeySpec], stores: _Stores, declared: Collection[str]) -> list[str]:

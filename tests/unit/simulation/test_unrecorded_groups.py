@@ -35,3 +35,22 @@ def test_a_due_key_is_renewed_until_its_group_is_recorded(simulation):
     outcome = run("apply")
     assert outcome.succeeded, outcome.message
     assert Path(item["key"]).read_bytes() != key
+
+
+def test_no_successor_is_generated_for_groups_that_the_policy_refuses(simulation):
+    world = simulation.world
+    item = world.add_host("mail").items["mail"]
+
+    def run(**options):
+        with mock.patch.dict(os.environ, world.build_environment()):
+            return playbooks.play(world.build_site(), Run("apply", **options))
+
+    assert run().succeeded
+    key, certificate = Path(item["key"]).read_bytes(), Path(item["certificate"]).read_bytes()
+    world.variables["keyops_policy"] = {"all_usages": {"minimum_threshold": 3}}
+    world.clock.advance(days=89)
+
+    for check_mode in (True, False):
+        outcome = run(check_mode=check_mode)
+        assert not outcome.succeeded and "minimum_threshold" in outcome.message
+    assert Path(item["key"]).read_bytes() == key and not Path(item["key"] + ".next").exists()

@@ -30,7 +30,7 @@ from ..._pki.keys import reference
 from ..._pki.usage import evidence_gathering as evidences
 from ..._pki.usage import vouched_certificates
 from ..._pki.usage.directory_certificates import Findings
-from ..._pki.usage.eligibility import check_archivable, check_declared_usage
+from ..._pki.usage.eligibility import check_archivable, check_declared_usage, check_new_key
 from ..._pki.usage.key_evidence import Evidence
 from ..._pki.usage.ssh import SshPaths
 from ..._protocol.key_archive import KeyItem, Options, PresealedFacts
@@ -127,6 +127,12 @@ def examine_existing_keys(
         examined.append(_check_sealable(key, stores))
 
     return apply_refusals_to_copies(examined), describe_unexamined([*gathered.not_looked_at, *in_stores.not_looked_at])
+
+
+def check_future_key(location: str, certificates: Sequence[str]) -> None:
+    """Raise what ``examine_keys`` would hold against any new key at a location, given its option ``certificates``."""
+    ssh_directories = evidences.list_ssh_directories(reference.find_file(location), SshPaths())
+    check_new_key(ssh_directories, evidences.read_named_certificates(certificates))
 
 
 def describe_unexamined(texts: Iterable[str]) -> list[Message]:

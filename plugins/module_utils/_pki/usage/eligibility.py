@@ -178,6 +178,16 @@ def check_declared_usage(name: str, usage: str | None) -> None:
         _refuse_signing_usage(name, "the declared usage", usage)
 
 
+def check_new_key(ssh_directories: list[str], named: tuple[CertificateFacts, ...]) -> None:
+    """Apply steps 3 and 12 to a key that has yet to be generated, for which no certificate can exist."""
+    if ssh_directories:
+        remedy = offer("Give the key a path outside the SSH directories", "correct")
+        raise SshUseRefused(f"a key in {ssh_directories[0]} counts as an SSH key, which is never archived", remedy)
+    if named:
+        remedy = offer("Remove that file from the option", "correct")
+        raise ForeignCertificateRefused(f"certificates: {named[0].source} belongs to another key", remedy)
+
+
 def check_against_vault(key_id: str, registered: bool, frozen: str | None, original_id: str | None = None) -> None:
     """Refuse to archive a key that the vault lists as a signing key, or else has frozen (blocked from recovery).
 

@@ -116,7 +116,7 @@ def gather(
     problems: list[str] = []
 
     real_paths: dict[str, str] = {}
-    directories_per_key = [_list_key_directories(subject, real_paths) for subject in subjects]
+    directories_per_key = [_list_key_directories(subject.path, subject.matched_by, real_paths) for subject in subjects]
     directories = list(dict.fromkeys(chain.from_iterable(directories_per_key)))
     unread = [directory for directory in directories if directory not in findings.searched_directories]
     search_directories = partial(
@@ -168,6 +168,12 @@ def gather(
     return GatheredEvidence(tuple(results), receipts, tuple(dict.fromkeys(problems)), tuple(dict.fromkeys(gaps)))
 
 
+def list_ssh_directories(path: str, ssh_paths: ssh.SshPaths) -> list[str]:
+    """Return the directories of a key file that show SSH use. The file need not exist; a token's path is empty."""
+    directories = _list_key_directories(path, None, {})
+    return [untrusted_files.format_path(found) for found in directories if ssh.is_ssh_directory(found, ssh_paths)]
+
+
 def _add_vouching_obstacles(all_evidence: list[Evidence], found: Sequence[CertificateFacts]) -> list[Evidence]:
     """Return the evidence of each key, with whatever prevents vouching for its certificates."""
     if not any(evidence.may_need_vouching for evidence in all_evidence):
@@ -199,22 +205,22 @@ def _read_receipt(state_dir: str, subject: KeyToExamine, problems: list[str]) ->
         return None
 
 
-def _list_key_directories(subject: KeyToExamine, real_paths: dict[str, str]) -> list[str]:
+def _list_key_directories(path: str, matched_by: str | None, real_paths: dict[str, str]) -> list[str]:
     """Return a key file's directory as written and resolved, and its pattern's. ``real_paths`` is a cache."""
-    if not subject.path:
+    if not path:
         return []
 
-    directory = os.path.dirname(subject.path)
-    if os.path.islink(subject.path):
-        resolved = os.path.dirname(os.path.realpath(subject.path))
+    directory = os.path.dirname(path)
+    if os.path.islink(path):
+        resolved = os.path.dirname(os.path.realpath(path))
     else:
         if directory not in real_paths:
             real_paths[directory] = os.path.realpath(directory)
         resolved = real_paths[directory]
 
     directories = [directory, resolved]
-    if subject.matched_by:
-        directories.append(_parse_pattern(subject.matched_by).directory)
+    if matched_by:
+        directories.append(_parse_pattern(matched_by).directory)
     return list(dict.fromkeys(directories))
 
 

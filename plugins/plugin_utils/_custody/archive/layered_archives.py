@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
-from ....module_utils._base import remedies
 from ....module_utils._base.errors import PostQuantumLayerRefused
 from ....module_utils._custody.sealing.sealed_keys import RecoveryGroup
 from ....module_utils._protocol.common import ErrorRow
@@ -30,9 +29,3 @@ def find_refusal(groups: Iterable[RecoveryGroup], layered_ids: Collection[str]) 
     except PostQuantumLayerRefused as error:
         return error.build_row()
     return None
-
-
-def explain_not_generated(location: str, refusal: ErrorRow) -> PostQuantumLayerRefused:
-    """Return the refusal to generate an ML-KEM key that could not be archived."""
-    cause = f"{location} was not generated, because it could not be archived: {refusal['message']}"
-    return PostQuantumLayerRefused(cause, remedies.read(refusal))

@@ -23,7 +23,6 @@ from ..declaration.module_items import ModuleLists
 from ..operations import archiving
 from ..operations.isolation import HOST_WIDE
 from ..provisioning import first_certificates, item_mistakes
-from ..provisioning.provisioning_pass import find_unarchivable
 from ..rotation import recorded_names, reload_guard
 from ..rotation.actions import NextStep
 from . import comparison, facts, shared_keys, upkeep
@@ -266,9 +265,9 @@ def _find_archive_errors(world: World, moves: Sequence[Move]) -> _Errors:
     errors = _require(archived, functools.partial(_require_archiving, world))
     for move in archived:
         if move.key not in errors and world.planned[move.key].row["next_key_id"] is None:
-            for refusal in find_unarchivable(
-                world.build_lists(move.key, move.place), world.items.archive_settings
-            ).values():
+            lists, settings = world.build_lists(move.key, move.place), world.items.archive_settings
+            refusals = archiving.find_unarchivable(world.host, settings, lists["private_key"], lists["key_archive"])
+            for refusal in refusals.values():
                 errors[move.key] = refusal.build_row()
     return errors
 

@@ -139,6 +139,7 @@ def _build_job(world: World, moves: Sequence[Move]) -> Provisioning:
         owned=[item for item in items.owned if item.location in provided],
         clones=host_steps.build_clone_context(world.task),
         refusals=_list_refusals(world, declared),
+        missing=[key for key in keys if key in world.planned and _is_missing(world, key)],
     )
     lists["key_certificate"] = new_cas.items
     return Provisioning(host, world.connection, lists, settings, _find_outside_mistakes(world, declared))

@@ -35,18 +35,18 @@ if TYPE_CHECKING:  # the post-quantum modules take about 30 ms to load, and most
     from ....module_utils._custody.sealing.post_quantum_layer import KemRecipient
 
 
-def check_options(job: Archiving) -> None:
+def check_options(settings: protocol.ArchiveSettings, items: Sequence[protocol.KeyItem]) -> None:
     """Raise OptionError for an item or an owner that cannot be archived, or an invalid vouched certificate."""
-    vouched_certificates.parse(job.settings["vouched_certificates"])
-    for item in (*job.items, *job.patterns):
+    vouched_certificates.parse(settings["vouched_certificates"])
+    for item in items:
         key_file_formats.check_declared(item)
         age_options.check(item)
         if is_disk(item["place"] or ""):  # its recovery would look for a disk key in it
             remedy = offer("give the key's future path", "correct")
             raise OptionError("place: only disk keys have a location that begins with 'luks:'", remedy)
     # Keys that are already archived for such an owner can still be requested.
-    item_owners = [item["key_owner"] for item in (*job.items, *job.patterns)]
-    refuse_surrounding_whitespace([job.settings["key_owner"], *item_owners], "key_owner")
+    item_owners = [item["key_owner"] for item in items]
+    refuse_surrounding_whitespace([settings["key_owner"], *item_owners], "key_owner")
 
 
 def read_groups(

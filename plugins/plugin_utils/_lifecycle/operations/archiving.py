@@ -41,13 +41,22 @@ import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from ....module_utils._base import messages
-from ....module_utils._base.errors import OptionError, RecoveryGroupError
+from ....module_utils._base import messages, remedies
+from ....module_utils._base.algorithms import is_kem
+from ....module_utils._base.errors import (
+    KeyopsError,
+    OptionError,
+    PolicyRefused,
+    PostQuantumLayerRefused,
+    RecoveryGroupError,
+    Refusal,
+)
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.messages import Message
 from ....module_utils._custody.sealing.groups import parse_groups
 from ....module_utils._pki.usage import vouched_certificates
 from ....module_utils._protocol import key_archive as protocol
+from ....module_utils._protocol import private_key
 from ....module_utils._protocol.common import RecoveryGroupOptions
 from ..._ansible import agent_doubts
 from ..._ansible.managed_host import ManagedHost
@@ -55,6 +64,7 @@ from ..._custody.archive import (
     age_identities,
     archive_plans,
     archive_results,
+    layered_archives,
     lost_keys,
     matched_keys,
 )
@@ -70,7 +80,7 @@ __all__ = [
     "CHUNK",
     "Archiving",
     "archive",
-    "build_sealing_error",
+    "find_unarchivable",
     "predict_refusal",
     "read_groups",
     "refuse_agent_keys",
@@ -101,8 +111,62 @@ def require_allowed_groups(host: ManagedHost, settings: RecoveryGroupOptions, us
     archive_checks.check_policy(host, settings, [usage], groups, missing_layers)
 
 
+def find_unarchivable(
+    host: ManagedHost,
+    settings: protocol.ArchiveSettings,
+    new_keys: Sequence[private_key.KeyItem],
+    items: Sequence[protocol.KeyItem],
+) -> dict[str, KeyopsError]:
+    """Return, by location, the refusal to generate each of ``new_keys`` that ``archive`` would refuse among ``items``.
+
+    These are all of the controller's refusals that do not depend on the key. The host checks its own before it
+    generates a key (module_utils/_lifecycle/archiving/examined_keys.py, ``check_future_key``).
+    """
+    archived = {item["key"]: item for item in items}
+    new_keys = [key for key in new_keys if key["key"] in archived]
+    if not new_keys:
+        return {}
+    try:
+        agents = Agents(*read_groups(settings))
+    except RecoveryGroupError as error:
+        return {key["key"]: error for key in new_keys}
+    group_refusal = predict_refusal(host, settings)
+
+    refusals: dict[str, KeyopsError] = {}
+    for key in new_keys:
+        location = key["key"]
+        try:
+            _check_new_key(host, settings, agents, key, archived[location])
+        except (OptionError, Refusal) as error:
+            cause = f"{location} was not generated, because it could not be archived: {error.cause}"
+            refusals[location] = type(error)(cause, error.remedy)
+        if group_refusal and location not in refusals:
+            cause = f"{location} was not generated. {group_refusal.cause}"
+            refusals[location] = build_sealing_error(replace(group_refusal, cause=cause))
+    return refusals
+
+
+def _check_new_key(
+    host: ManagedHost,
+    settings: protocol.ArchiveSettings,
+    agents: Agents,
+    key: private_key.KeyItem,
+    item: protocol.KeyItem,
+) -> None:
+    """Raise what ``archive`` would hold against a key's options, usage or algorithm."""
+    archive_checks.check_options(settings, [item])
+    archive_checks.check_policy(host, settings, [key["usage"]], agents.groups, agents.missing_layers)
+
+    # With on_refusal: skip, the operator wants a key whose archive the policy forbids to stay without one.
+    find_policy_refusal = archive_checks.build_policy_check(host) if settings["on_refusal"] == "fail" else None
+    if find_policy_refusal and (refusal := find_policy_refusal(key["usage"])):
+        raise PolicyRefused(refusal["message"], remedies.read(refusal))
+    if is_kem(key["algorithm"] or "") and (refusal := layered_archives.find_refusal(agents.groups, agents.recipients)):
+        raise PostQuantumLayerRefused(refusal["message"], remedies.read(refusal))
+
+
 def predict_refusal(host: ManagedHost, settings: RecoveryGroupOptions) -> Message | None:
-    """Return why a new key would not be sealed, so that it is not generated; or None."""
+    """Return why no new key would be sealed in this vault or to these groups, or None."""
     if host.vault is None:
         return None
     options = settings["recovery_groups"] or []
@@ -121,7 +185,7 @@ def archive(job: Archiving, facts: Reply | None = None) -> Archived:
         facts: The host's report on these keys, if the caller has just received it.
     """
     with _observe_messages() as reported:
-        archive_checks.check_options(job)
+        archive_checks.check_options(job.settings, [*job.items, *job.patterns])
         archive_writing.record_absent_agents(job.host, job.settings)
         agents = Agents(*read_groups(job.settings))
 

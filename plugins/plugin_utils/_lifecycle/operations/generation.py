@@ -89,7 +89,7 @@ class Generation(KeyJob[protocol.KeyItem]):
         derived: By location, the checked keys of items that a run has derived; None if the operator has written them.
         knows_namesakes: ``placement`` has the keys' locations on the other attached tokens with the same label.
         presealing: How the host seals the keys that it generates in memory.
-        to_archive: The locations on tokens whose keys the task archives next.
+        to_archive: By location, the option ``certificates`` of the keys that the task must archive next.
         to_split: The locations whose keys the task archives next with secret sharing.
         archived_files: By path, ``accept_declared_usage`` of the key files that are kept if they may be archived.
         roots: The roots among the keys; None if the task does not know their names.
@@ -103,7 +103,7 @@ class Generation(KeyJob[protocol.KeyItem]):
     derived: Mapping[str, DerivedRemoval] | None = None
     knows_namesakes: bool = False
     presealing: Presealing | None = field(default=None, repr=False)
-    to_archive: Collection[str] = ()
+    to_archive: Mapping[str, list[str]] = field(default_factory=dict)
     to_split: Collection[str] = ()
     archived_files: Mapping[str, bool] = field(default_factory=dict)
     roots: undeclared_roots.DeclaredRoots | None = None
@@ -517,7 +517,7 @@ def _add_settings(job: Generation, relay: protocol.ProvisionRequest) -> protocol
     if job.presealing:
         relay["presealing"] = job.presealing
     if job.to_archive:
-        relay["to_archive"] = list(job.to_archive)
+        relay["to_archive"] = dict(job.to_archive)
     if job.to_split:
         relay["to_split"] = list(job.to_split)
     if job.archived_files:

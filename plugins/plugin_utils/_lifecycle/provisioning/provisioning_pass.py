@@ -25,20 +25,19 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ....module_utils._base import messages
-from ....module_utils._base.algorithms import is_kem
 from ....module_utils._base.errors import FileMissing, KeyopsError, MissingLibrary, OptionError, Refusal
 from ....module_utils._base.formats import age_locations
 from ....module_utils._base.locations.location import KeyLocation, can_be_shared
 from ....module_utils._protocol import csr, key_archive, key_certificate, private_key
 from ....module_utils._protocol.applied_keys import ItemsByModule
-from ....module_utils._protocol.common import Presealing, RecoveryGroupOptions
+from ....module_utils._protocol.common import Presealing
 from ..._ansible.failures import Failure
 from ..._ansible.host_reply import HostReply
 from ..._ansible.managed_host import ManagedHost, Placement
 from ..._ansible.outcomes import Outcome
 from ..._certificates.current_certificates import PredictedKey
 from ..._certificates.key_facts import Criteria
-from ..._custody.archive import layered_archives, lost_keys, vault_guard
+from ..._custody.archive import lost_keys, vault_guard
 from ..._custody.archive.archive_results import Archived
 from ..._custody.archive.sealer import Sealer
 from ..._custody.owners import former_owners
@@ -81,6 +80,7 @@ class PassSettings:
         is_rotation: See ``Generation``.
         clones: If set, the signing keys that are another host's fail after step 1, unless they keep their names.
         refusals: By location, why step 1 must not generate a key there.
+        missing: The locations that are known to have no key. A banned key is replaced although the vault expects it.
     """
 
     archiving: key_archive.ArchiveSettings = field(repr=False)
@@ -94,6 +94,7 @@ class PassSettings:
     clones: cloned_keys.Context | None = field(default=None, repr=False)
     refusals: Mapping[str, KeyopsError] = field(default_factory=dict)
     criteria: Criteria | None = None
+    missing: Collection[str] = ()
 
 
 class ProvisioningPass:
@@ -196,27 +197,20 @@ class ProvisioningPass:
     def _find_refusals(self) -> dict[str, KeyopsError]:
         """Return, by location, why no key may be generated there, such as that step 2 would refuse it."""
         settings = self._settings
-        refusals: dict[str, KeyopsError] = {**settings.refusals, **find_unarchivable(self._items, settings.archiving)}
-        refusals.update(settings.unarchivable)
+        new_keys = self._list_possible_new_keys()
+        unarchivable = archiving.find_unarchivable(self._host, settings.archiving, new_keys, self._items["key_archive"])
+        return {**unarchivable, **settings.refusals, **settings.unarchivable}
 
-        locations = [] if settings.is_rotation else self._list_possible_new_keys()  # a rotation's plans have asked
-        refusal = archiving.predict_refusal(self._host, settings.archiving) if locations else None
-        if refusal:
-            for location in locations:
-                message = replace(refusal, cause=f"{location} was not generated. {refusal.cause}")
-                refusals.setdefault(location, archiving.build_sealing_error(message))
-        return refusals
-
-    def _list_possible_new_keys(self) -> list[str]:
-        """Return the locations of step 2 at which step 1 may generate a key. An idle run has none by default."""
-        archived = {item["key"] for item in self._items["key_archive"]}
+    def _list_possible_new_keys(self) -> list[private_key.KeyItem]:
+        """Return the items for which step 1 may generate a key. In an idle run, no archived key is among them."""
         expected = set(map(age_locations.get_file, self._facts_request.get("belongs", ())))
-        locations = []
+        expected.difference_update(self._settings.missing)
+        items = []
         for item in self._items["private_key"]:
             may_replace = item["lost"] == "replace" or item["regenerate"] not in ("never", "fail")
-            if item["key"] in archived and (may_replace or item["key"] not in expected):
-                locations.append(item["key"])
-        return locations
+            if may_replace or item["key"] not in expected:
+                items.append(item)
+        return items
 
     def _refuse_takeovers(self) -> None:
         """Fail the existing keys whose items name another owner."""
@@ -282,7 +276,7 @@ class ProvisioningPass:
             self._place(items),
             refusals,
             presealing=self._plan_presealing(items),
-            to_archive=self._list_token_keys_to_archive(),
+            to_archive=self._list_keys_to_archive(),
             to_split=self._list_keys_to_split(),
             archived_files=self._list_adoptable_files(),
             roots=DeclaredRoots.select(self._items, may_declare) if may_declare else None,
@@ -302,11 +296,11 @@ class ProvisioningPass:
         files = [item for item in self._items["key_archive"] if KeyLocation.of_item(item).file and not item["format"]]
         return {item["key"]: item["accept_declared_usage"] for item in files}
 
-    def _list_token_keys_to_archive(self) -> list[str]:
-        """Return the locations on tokens at which a key that cannot be archived would fail step 2."""
+    def _list_keys_to_archive(self) -> dict[str, list[str]]:
+        """Return, by location, the option ``certificates`` of each key whose refusal would fail step 2."""
         if self._settings.archiving["on_refusal"] != "fail":
-            return []
-        return [item["key"] for item in self._items["key_archive"] if KeyLocation.of_item(item).capabilities.wraps_keys]
+            return {}
+        return {item["key"]: item["certificates"] for item in self._items["key_archive"]}
 
     def _plan_presealing(self, items: Iterable[private_key.KeyItem]) -> Presealing | None:
         """Return the groups and owners with which step 2 archives the keys that may be generated in memory."""
@@ -510,16 +504,3 @@ class ProvisioningPass:
 def list_new_keys(generated: Outcome[private_key.Row]) -> set[str]:
     """Return the locations at which an outcome of the generation has a new key."""
     return {row["key"] for row in generated.rows if row["action"] in NEW_KEY_ACTIONS}
-
-
-def find_unarchivable(items: ItemsByModule, settings: RecoveryGroupOptions) -> dict[str, Refusal]:
-    """Return, by location, the refusal of each new ML-KEM key that could not be archived to these recovery groups."""
-    kem_keys = {item["key"] for item in items["private_key"] if is_kem(item["algorithm"] or "")}
-    locations = [item["key"] for item in items["key_archive"] if item["key"] in kem_keys]
-    if not locations:
-        return {}
-    groups, recipients, _advice = archiving.read_groups(settings)
-    refusal = layered_archives.find_refusal(groups, recipients.keys())
-    if not refusal:
-        return {}
-    return {location: layered_archives.explain_not_generated(location, refusal) for location in locations}

@@ -190,7 +190,7 @@ def test_the_receipt_of_another_attached_token_makes_no_key_lost(host, token, na
 def test_a_store_learns_how_its_new_keys_are_archived(host, token):
     presealing = {"groups": []}
 
-    host.run(host.key(key=ON_TOKEN), host.key(key=SECOND), relay={"to_archive": [SECOND], "presealing": presealing})
+    host.run(host.key(key=ON_TOKEN), host.key(key=SECOND), relay={"to_archive": {SECOND: []}, "presealing": presealing})
 
     assert [spec.is_archived_next for spec in token.generated] == [False, True]
     assert [spec.presealing for spec in token.generated] == [presealing, presealing]

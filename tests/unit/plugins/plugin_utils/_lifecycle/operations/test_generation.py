@@ -228,7 +228,7 @@ DERIVED = {FILE: DerivedRemoval(KEY_ID, ()), "/keys/of-another-task.key": Derive
 JOB_OPTIONS = {
     "placement": Placement(other_locations=[OTHER_TOKEN]),
     "presealing": {"recovery_groups": [], "owners": {}},
-    "to_archive": [TOKEN],
+    "to_archive": {TOKEN: []},
     "to_split": [FILE],
     "derived": DERIVED,
 }
@@ -251,7 +251,7 @@ def test_the_options_of_the_job_reach_the_host(site):
     site.policy = POLICY
     site.run([build_item()], build_reply(build_row()), **JOB_OPTIONS)
 
-    assert site.requests == [{"announce": True, "to_archive": [TOKEN], "to_split": [FILE], **IN_EVERY_REQUEST}]
+    assert site.requests == [{"announce": True, "to_archive": {TOKEN: []}, "to_split": [FILE], **IN_EVERY_REQUEST}]
 
 
 def test_the_host_learns_which_files_are_archived(site):
