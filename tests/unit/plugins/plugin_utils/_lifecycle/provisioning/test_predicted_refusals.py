@@ -11,6 +11,8 @@ from pathlib import Path
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import bans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 NEVER = {"usages": {"key_agreement": {"archive": "never"}}}
 THREE_APPROVALS = {"usages": {"key_agreement": {"minimum_threshold": 3}}}
@@ -48,3 +50,19 @@ def test_a_key_whose_refusal_is_skipped_is_generated(scene):
     host.run("provision", keys=[item], recovery_groups=scene.groups(), policy=NEVER, on_refusal="skip")
 
     assert Path(item["key"]).exists()
+
+
+def test_a_deleted_banned_key_is_not_replaced_by_one_that_would_be_refused(scene):
+    host = scene.machine("mail1")
+    key_id = scene.generate(host)
+    scene.archive(host)
+    with open_vault({"path": str(scene.vault_path)}, False, True) as vault:
+        bans.add(vault, {key_id: ""}, "stolen")
+    path = host.folder / "mail.key"
+    path.unlink()
+    item = {"key": str(path), "usage": "key_agreement"}
+
+    with pytest.raises(errors.PolicyRefused, match=r"mail\.key was not generated"):
+        host.run("provision", keys=[item], recovery_groups=scene.groups(), policy=THREE_APPROVALS)
+
+    assert not path.exists()
