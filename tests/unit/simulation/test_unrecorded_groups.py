@@ -46,7 +46,7 @@ def test_no_successor_is_generated_for_groups_that_the_policy_refuses(simulation
             return playbooks.play(world.build_site(), Run("apply", **options))
 
     assert run().succeeded
-    key, certificate = Path(item["key"]).read_bytes(), Path(item["certificate"]).read_bytes()
+    key = Path(item["key"]).read_bytes()
     world.variables["keyops_policy"] = {"all_usages": {"minimum_threshold": 3}}
     world.clock.advance(days=89)
 
