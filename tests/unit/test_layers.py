@@ -409,10 +409,10 @@ PLAIN_READS = {
     "handover_notes.read": {"membership"},
     "issuer_notes.read": {"_certificates", "rotation", "issuer_kinds"},
     "issuer_notes.read_by_digest": {"_certificates"},
-    "managed_keys.find_undeclared": {"rotation"},
+    "managed_keys.find_undeclared": {"loop"},
     # The status and the audit show the sightings.
     "observed_cas.read_all": {"status"},
-    "observed_keys.read_all": {"audit", "provisioning", "status"},
+    "observed_keys.read_all": {"audit", "loop", "status"},
     # Agents see and sign the freezes as they are stored, and the audit must not add one twice.
     "freezes.read_contents": {"_tasks", "keyops_agent"},
     "freezes.read_evidence": {"_tasks"},

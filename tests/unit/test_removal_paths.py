@@ -288,6 +288,7 @@ SAFE = {
     },
     "plugin_utils/_state/log/event_index.py": {"store": STATE},
     "plugin_utils/_state/vault/servers/content_cache.py": {"ContentCache._giving_up_on_errors": STATE},
+    "plugin_utils/_state/log/good_standing.py": {"Memory.update": STATE, "Memory.erase": STATE, "erase_all": STATE},
     "plugin_utils/_state/log/known_heads.py": {"_remove": STATE},
     "plugin_utils/_oversight/report/audit_files.py": {"write_files": OWN_NAME},
     "plugin_utils/_tasks/key_adoption.py": {"run": OWN_NAME},

@@ -54,6 +54,10 @@ class ManagedHost:
     find_unknown_variables: Callable[[], Sequence[Message]] = field(default=tuple, repr=False)
     has_fixed_crl_url: Callable[[str], bool] = field(default=lambda _location: False, repr=False)
     read_trusted_roots: Callable[[], object] = field(default=lambda: None, repr=False)
+    list_key_locations: ListLocations = field(default=lambda _host: None, repr=False)
+    is_offline: Callable[[str, str], bool] = field(default=lambda _host, _location: False, repr=False)
+    read_disk_credential: Callable[[str], Mapping[str, object]] = field(default=lambda _device: {}, repr=False)
+    transport: str = ""
     list_absent_keys: Callable[[str], Sequence[str]] = field(default=lambda _host: (), repr=False)
 
     @property

@@ -17,8 +17,10 @@ from ...module_utils._base import remedies
 from ...module_utils._base.errors import OptionError
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.formats.record import check_id
+from ...module_utils._protocol.applied_keys import Options
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.key_archive import ArchiveSettings
+from .._ansible.controller_task import ControllerTask
 from .._ansible.failures import Failure
 from .._ansible.host_reply import HostFailed, KeysFailed
 from .._ansible.managed_host import Placement
@@ -29,7 +31,7 @@ from .._items.declarations import Declaration
 from .._lifecycle.declaration import module_items
 from .._lifecycle.loop import history, host_steps, loop, results, table
 from .._lifecycle.loop.history import HOST, History, Move, Step
-from .._lifecycle.loop.world import Play, Task, World
+from .._lifecycle.loop.world import Play, World
 from .._lifecycle.operations import disk_enrolment, hsm_sharers
 from .._lifecycle.operations.batch_connection import BatchConnection
 from .._lifecycle.provisioning import cloned_keys, installation, pass_results, service_reloads, split_addresses
@@ -37,7 +39,10 @@ from .._lifecycle.provisioning.first_pass import Provisioning
 from .._lifecycle.provisioning.provisioning_pass import PassSettings
 from .._lifecycle.rotation import rotation_diffs, rotation_items, rotation_peers
 from .._state.ledger.entries import observed_keys
+from .._state.vault.contract import Vault
 from . import key_rotation_info
+
+Task = ControllerTask[Options, Vault | None]
 
 
 def run(task: Task, play: Play | None = None) -> TaskResult:
@@ -68,7 +73,8 @@ def _start(task: Task, play: Play, declared: Sequence[Declaration]) -> World:
     if params["renew_before"]:
         renew_before = due_dates.read_before(params["renew_before"], "renew_before", due_dates.RENEWAL)
     criteria = replace(key_rotation_info.read_criteria(task), compromised=compromised, renew_before=renew_before)
-    world = World(task, play, declared, criteria, History(history.load(params["previous"] or ())))
+    previous = History(history.load(params["previous"] or ()))
+    world = World(params, task.describe_host(), task.send, play, declared, criteria, previous)
 
     if not world.scope.only_rescues:
         hsm_sharers.require_vault(task.vault, world.items.rotated.values())
@@ -154,12 +160,12 @@ def _install(task: Task, declared: Sequence[Declaration]) -> TaskResult:
 
     connection = BatchConnection(task.send, [], lambda: settings)
     pass_settings = PassSettings(settings, Placement())
-    outcome = installation.install(Provisioning(task.describe_host(connection), connection, lists, pass_settings))
-    addresses = host_steps.build_address_context(task)
-    if addresses and outcome.certified:
-        split_addresses.report(addresses, lists["key_certificate"], ())
+    host = task.describe_host(connection)
+    outcome = installation.install(Provisioning(host, connection, lists, pass_settings))
+    if host.vault is not None and outcome.certified:
+        split_addresses.report(host, lists["key_certificate"], ())
     if outcome.certified:  # only its certificate shows for whom a decryption key is
-        cloned_keys.report(host_steps.build_clone_context(task), [], outcome, outcome.certified.installed)
+        cloned_keys.report(host, [], outcome, outcome.certified.installed)
 
     result = pass_results.build_result(outcome)
     result["diff"] = rotation_diffs.omit_successor_files(result.get("diff", ()))

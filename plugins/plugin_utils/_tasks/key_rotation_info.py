@@ -39,10 +39,11 @@ def run(task: ControllerTask[protocol.Options, Vault | None]) -> TaskResult:
     """Report which keys are due for rotation, which old keys are due for removal, and which keys are lost."""
     criteria = read_criteria(task)
     standing.require_in_service(task.vault, task.host)
+    host = task.describe_host()
     items = task.params["keys"]
     reply = task.call(INSPECT, None)
     rows = rotation_rows.check_inspection_rows(items, task.policy, reply)
-    vault_findings.require_vault(task, rows)
+    vault_findings.require_vault(host, rows)
 
     advice = planned_keys.ask_acme_servers(items, rows, criteria.now)
     inspected = []
@@ -73,14 +74,14 @@ def run(task: ControllerTask[protocol.Options, Vault | None]) -> TaskResult:
     )
 
     result = {**reply.raw, "changed": False, "results": [key.build_result_row() for key in planned]}
-    loss = vault_findings.explain_lost(task, vault_findings.find_lost(task, reply, planned))
+    loss = vault_findings.explain_lost(host, vault_findings.find_lost(host, reply, planned))
     result["lost"] = str(loss) if loss else None
     offered = [key.reported_remedy for key in planned]
     if loss:
         offered.append(loss.remedy)
     if steps := remedies.list_steps(offered):
         result["remedies"] = steps
-    result["key_ids"] = vault_findings.find_known_key_ids(task, reply, sorted(criteria.key_ids))
+    result["key_ids"] = vault_findings.find_known_key_ids(host, reply, sorted(criteria.key_ids))
     return result
 
 

@@ -25,18 +25,18 @@ from .world import World
 
 def find_offline_cas(world: World) -> Iterator[Event]:
     """Mark the keys of the offline CAs that are in use. They may be absent, so none is generated."""
-    task = world.task
+    host = world.host
     for key in world.list_open():
         if not world.scope.keeps_up or world.items.rotated[key]["usage"] != "certificate_signing":
             continue
-        copies = [absent_cas.read_copy(task.vault, host, key) for host in (task.host, "localhost")]
+        copies = [absent_cas.read_copy(host.vault, name, key) for name in (host.name, "localhost")]
         # Only then is the inventory searched.
         may_be_offline = world.items.replaces_lost(key) or any(copy and copy.is_offline for copy in copies)
-        if not (may_be_offline and task.is_offline(task.host, key)):
+        if not (may_be_offline and host.is_offline(host.name, key)):
             continue
         if not world.scope.renews:  # otherwise it is inspected, if its host is switched on
             remedy = f"To change it, run {APPLY.name} without offline in its issuers"
-            task.show(escape_controls(f"{task.host}: {key} is skipped, because its CA is offline. {remedy}."))
+            host.show(escape_controls(f"{host.name}: {key} is skipped, because its CA is offline. {remedy}."))
         yield Event(Move(key, Step.FIND), stops=not world.scope.renews, details=Details(is_offline=True))
 
 
@@ -81,7 +81,7 @@ def _may_be_provided(world: World, key: str) -> bool:
 
 
 def _is_offline_ca(world: World, key: str) -> bool:
-    return world.items.rotated[key]["usage"] == "certificate_signing" and world.task.is_offline(world.host.name, key)
+    return world.items.rotated[key]["usage"] == "certificate_signing" and world.host.is_offline(world.host.name, key)
 
 
 def _skip_offline_ca(world: World, key: str) -> Event:

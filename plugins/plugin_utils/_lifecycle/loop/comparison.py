@@ -24,7 +24,7 @@ from ..provisioning import cloned_keys
 from ..rotation import rotation_peers, vault_findings
 from ..rotation.actions import NextStep
 from ..rotation.planned_keys import PlannedKey
-from . import facts, host_steps, removals, results, sightings, unexpected_keys, unknown_keys, unrenewed_keys
+from . import facts, removals, results, sightings, unexpected_keys, unknown_keys, unrenewed_keys
 from .details import Details
 from .history import HOST, LEAF, Event, Move, Place, Step
 from .world import World
@@ -40,8 +40,8 @@ def compare(world: World, moves: Sequence[Move]) -> Iterator[Event]:
     found = [key for key in examined if key.key not in errors]
     details = _record(world, found)
 
-    lost = vault_findings.find_lost(world.task, world.inspections.build_reply(key.key for key in found), found)
-    loss = vault_findings.explain_lost(world.task, lost)
+    lost = vault_findings.find_lost(world.host, world.inspections.build_reply(key.key for key in found), found)
+    loss = vault_findings.explain_lost(world.host, lost)
     lost_files = {location_notes.normalize(KeyLocation.parse(location).file or location) for location in lost}
     for key in found:
         if loss and location_notes.normalize(key.key) in lost_files:
@@ -68,13 +68,13 @@ def _is_first(world: World, planned: PlannedKey, generated: frozenset[str]) -> b
 
 def _record(world: World, planned: Sequence[PlannedKey]) -> dict[str, Details]:
     """Note the keys on tokens, and return each key's row for the results."""
-    task = world.task
+    host = world.host
     if not world.is_incident:
-        vault_findings.require_vault(task, [key.row for key in planned])
-    if not task.check_mode:
+        vault_findings.require_vault(host, [key.row for key in planned])
+    if not host.check_mode:
         # The host uses the old key of a shared HSM until its services have the new one.
         settled = [key for key in planned if not (key.inspected.item["shared_hsm"] and key.row["state"] == "switched")]
-        token_users.record(task.vault, task.host, {key.key: key.row["key_id"] for key in settled if key.row["key_id"]})
+        token_users.record(host.vault, host.name, {key.key: key.row["key_id"] for key in settled if key.row["key_id"]})
         for key in settled:
             if key.row["key_id"]:
                 hsm_sharers.join(world.host, key.inspected.item)
@@ -99,7 +99,7 @@ def _find_clones(world: World, planned: Sequence[PlannedKey]) -> dict[str, Error
     staying = [key for key in planned if key.plan.step is NextStep.CERTIFY and not key.inspected.item["shared_hsm"]]
     key_ids = {key.key: str(key.row["key_id"]) for key in staying if key.row["usage"] in SIGNING}
     errors = {}
-    for key, message in cloned_keys.find_signing_clones(host_steps.build_clone_context(world.task), key_ids).items():
+    for key, message in cloned_keys.find_signing_clones(world.host, key_ids).items():
         if world.planned[key].row["leaf"]:
             messages.report(message)
         else:
@@ -112,13 +112,13 @@ def _conclude(world: World, lost: str | None) -> Iterator[Event]:
     host = world.host
     peers = world.play.peers
     reply = world.inspections.build_reply(world.planned)
-    key_ids = vault_findings.find_known_key_ids(world.task, reply, sorted(world.criteria.key_ids))
+    key_ids = vault_findings.find_known_key_ids(world.host, reply, sorted(world.criteria.key_ids))
     busy = [world.planned[key] for key in world.list_open(world.planned) if _is_busy(world, world.planned[key])]
     needs_vault = bool(busy) and isinstance(host.vault, EmptyVault) and not host.check_mode
 
     may_be_shared = any(world.history.read(key.key).get("may_be_shared") for key in busy)
-    # Other hosts sign with the files of a CA on the controller during their first task.
-    changes_ca = world.task.transport == "local" and any(_get_level(world, key.key) < LEAF for key in busy)
+    # Other hosts sign with the files of a CA on the controller during their first host.
+    changes_ca = world.host.transport == "local" and any(_get_level(world, key.key) < LEAF for key in busy)
     needs_peers = peers.exist and (may_be_shared or not all(key_ids.values()) or (changes_ca and world.has_role))
     meetings = {0} if needs_vault or needs_peers else set()
     for key in world.list_open(world.planned):

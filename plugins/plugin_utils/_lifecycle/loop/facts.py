@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from ....module_utils._base.errors import IssuerRefused, IssuerUnavailable
+from ....module_utils._base.errors import IssuerRefused, IssuerUnavailable, KeyopsError
 from ..._ansible.failures import Failure
 from ..._certificates.due_reasons import Check
 from ..provisioning import unnamed_servers
+from ..rotation import vanished_keys
 from ..rotation.actions import NextStep
 from ..rotation.planned_keys import PlannedKey
-from . import supplied_certificates
 from .details import Confirmation
 from .history import LEAF, Move, Place, Step
 from .table import Facts, State
@@ -46,7 +46,7 @@ def describe(world: World, planned: PlannedKey, generated: Collection[str]) -> F
     details = world.history.read(key)
     renews = world.scope.renews
     state = _classify(world, planned, generated)
-    has_leftovers = any(old["retire"] for old in planned.old) or supplied_certificates.is_installed(planned)
+    has_leftovers = any(old["retire"] for old in planned.old) or has_installed_supply(planned)
     has_failed = bool(plan.problem or world.history.find_failed_renewal(key))
     is_predicted = any(event.is_predicted and event.move.level for event in world.history.of(key))
     return Facts(
@@ -100,6 +100,26 @@ def _classify_plan(world: World, planned: PlannedKey) -> State:
     if (plan.problem or is_kept) and can_rescue(world, planned):
         return State.RESCUE
     return _STATES.get(plan.step, State.BLOCKED if plan.may_not_match_item else State.CURRENT)
+
+
+def find_loss(world: World, key: str) -> KeyopsError | None:
+    """Return the problem of a key that has vanished, unless another may take its place.
+
+    Only the generation knows whether the vault expects an archived key there.
+    """
+    planned = world.planned.get(key)
+    if planned is None or planned.row["key_id"] or planned.plan.problem is None:
+        return None
+    is_regenerated = world.scope.regenerates and world.items.get_declaration(key).options.get("regenerate") == "always"
+    # The CSR of a staged key is that of the new key, and no trace of a former one.
+    if is_regenerated or world.items.replaces_lost(key) or planned.row["is_staged"]:
+        return None
+    return None if vanished_keys.was_banned(world.host, planned.inspected.item, planned.row) else planned.plan.problem
+
+
+def has_installed_supply(planned: PlannedKey) -> bool:
+    """Return whether a key has a valid certificate from the operator that is installed, and whose file remains."""
+    return planned.row.get("is_supplied_installed", False) and not planned.row["supplied"].problem
 
 
 def lacks_only_certificate(planned: PlannedKey) -> bool:

@@ -18,11 +18,11 @@ from ..._custody.disks.disk_plans import Rotation
 from ..._state.ledger import slot_notes
 from ..declaration import described_items
 from ..operations import disk_enrolment, undeclared_warnings
-from ..provisioning import cloned_keys, issuer_upkeep, split_addresses
+from ..provisioning import issuer_upkeep, split_addresses
 from . import own_cas, results, sightings
 from .details import Details
 from .history import HOST, Event, Move, Step
-from .world import Task, World
+from .world import World
 
 
 def list_route(world: World) -> list[Move]:
@@ -104,7 +104,7 @@ def _enrol(world: World) -> Outcome[disk_keys.Row]:
 def build_disk_job(world: World) -> disk_enrolment.DiskEnrolment:
     """Return the input for enrolling the selected disks."""
     settings = world.items.archive_settings
-    return disk_enrolment.DiskEnrolment(world.host, world.list_disks(), settings, world.task.read_disk_credential)
+    return disk_enrolment.DiskEnrolment(world.host, world.list_disks(), settings, world.host.read_disk_credential)
 
 
 def report(world: World) -> Iterator[Event]:
@@ -122,22 +122,8 @@ def report(world: World) -> Iterator[Event]:
         found_ids.update(row["key_id"] for row in results.list_found(world.history))
         declared = [item.coverage for item in (*world.items.declared, *world.items.unmanaged)]
         undeclared_warnings.report(world.host, declared, found_ids, world.params["recovery_groups"] or [])
-    if addresses := build_address_context(world.task):
+    if world.host.vault is not None:
         items: list[Mapping[str, object]] = list(world.items.rotated.values())
         # An incident replaces a shared key on each host, and must be able to end. The next ordinary run fails.
-        split_addresses.report(addresses, items, () if world.is_incident else world.items.declared)
+        split_addresses.report(world.host, items, () if world.is_incident else world.items.declared)
     yield Event(Move(HOST, Step.REPORT))
-
-
-def build_clone_context(task: Task) -> cloned_keys.Context:
-    """Return what is needed to find another host with the same key."""
-    return cloned_keys.Context(
-        task.vault, task.host, task.hosts, task.inventory, task.list_key_locations, task.read_shared_keys
-    )
-
-
-def build_address_context(task: Task) -> split_addresses.Context | None:
-    """Return what is needed to find another host with a key for the same email address; None without a vault."""
-    if task.vault is None:
-        return None
-    return split_addresses.Context(task.vault, task.host, task.hosts, task.inventory, task.check_mode)

@@ -17,7 +17,7 @@ from ..._certificates.due_reasons import Check
 from ..rotation.actions import NextStep
 from ..rotation.planned_keys import PlannedKey
 from ..rotation.rotation_items import REPLACING_VALUES
-from . import facts, unrenewed_keys, upkeep
+from . import facts, unrenewed_keys
 from .history import Move
 from .world import World
 
@@ -79,7 +79,7 @@ def _list_differences(world: World, planned: PlannedKey) -> Iterator[tuple[str, 
     """Yield each correction that is known to be needed, with its reason. The operations compare more finely."""
     key, plan, row = planned.key, planned.plan, planned.row
     if row["key_id"] is None:
-        if upkeep.find_loss(world, key) is None:
+        if facts.find_loss(world, key) is None:
             yield "generated", "it does not exist"
         return
     is_first = world.scope.keeps_up and facts.lacks_only_certificate(planned)

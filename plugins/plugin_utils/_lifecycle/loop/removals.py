@@ -19,7 +19,7 @@ from ..declaration import derived_items
 from ..operations import generation
 from ..rotation import kept_predecessors, predecessor_plans, rotation_evidence
 from ..rotation.planned_keys import PlannedKey
-from . import archives, passes, supplied_certificates
+from . import archives, facts, passes, supplied_certificates
 from .details import Details
 from .history import Event, Move, Place, Step
 from .world import World
@@ -76,7 +76,7 @@ def retire(world: World, moves: Sequence[Move]) -> Iterator[Event]:
     """Remove the predecessors that are due and recoverable, and the files of supplied certificates that are in use."""
     planned = [world.planned[move.key] for move in moves]
     for key in planned:
-        if supplied_certificates.is_installed(key):
+        if facts.has_installed_supply(key):
             yield supplied_certificates.remove(world, key)
 
     planned = [key for key in planned if not world.history.is_stopped(key.key)]

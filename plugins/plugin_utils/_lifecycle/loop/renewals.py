@@ -131,23 +131,13 @@ def _build_event(world: World, move: Move, outcome: PassOutcome, errors: dict[st
     if is_successor and location in errors:
         error = _explain_barred_successor(location, errors[location])
     generated = next((row for row in outcome.generated.rows if row["key"] == location), None)
-    certified = next((row for row in outcome.certificate_rows if row["key"] == location), None)
-    waiting = next((row for row in outcome.waiting if row["key"] == location), None)
     changed = any(row["changed"] for part in outcome.list_all() for row in part.rows if row["key"] == location)
 
-    details = Details(held=certified["held"]) if certified else Details()
+    details = _describe_certificate(world, move, outcome, has_failed=bool(error), changed=changed)
     if generated and generated["action"] == "created":
         details["is_generated"] = True
     if planned.plan.withheld:
         details["is_withheld"] = True
-    if waiting and not error:
-        details["order"] = _describe_order(world, move, waiting)
-    is_done = not (error or waiting or held_orders.is_pending(details.get("held")))
-    if is_done and not is_successor:
-        details.update(Details(is_certified=True, outcome="renewed"))
-    elif is_done and changed and world.host.check_mode:
-        stays_refused = "verdict" in planned.row and not (certified and certified["changed"])
-        details["is_complete"] = not (stays_refused or world.items.needs_operator(move.key))
     is_renewed = details.get("is_certified", False)
     return Event(
         move,
@@ -157,6 +147,26 @@ def _build_event(world: World, move: Move, outcome: PassOutcome, errors: dict[st
         needs_serving=is_renewed and move.key in world.items.served and not world.host.check_mode,
         details=details,
     )
+
+
+def _describe_certificate(world: World, move: Move, outcome: PassOutcome, has_failed: bool, changed: bool) -> Details:
+    """Return whether the certificate at a move's place is installed, held by its CA, or has yet to be ordered."""
+    location = _locate(world, move)
+    certified = next((row for row in outcome.certificate_rows if row["key"] == location), None)
+    waiting = next((row for row in outcome.waiting if row["key"] == location), None)
+    details = Details(held=certified["held"]) if certified else Details()
+    if has_failed:
+        return details
+    if waiting:
+        return {**details, "order": _describe_order(world, move, waiting)}
+    if held_orders.is_pending(details.get("held")):
+        return details
+    if move.place is Place.IN_USE:
+        return {**details, "is_certified": True, "outcome": "renewed"}
+    if changed and world.host.check_mode:
+        stays_refused = "verdict" in world.planned[move.key].row and not (certified and certified["changed"])
+        details["is_complete"] = not (stays_refused or world.items.needs_operator(move.key))
+    return details
 
 
 def _describe_order(world: World, move: Move, waiting: key_certificate.WaitingRow) -> key_certificate.WaitingRow:

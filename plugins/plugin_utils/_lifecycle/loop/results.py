@@ -101,18 +101,27 @@ def fold(history: History, scope: Scope) -> tuple[KeyValues, Failure | None]:
     general = [Failure.of_row(event.error) for event in of_host if event.error and not event.move.subject]
     failure = _join_failures(find_host_failure(history), errors, general)
 
-    details = {key: history.read(key) for key in history.list_keys()}
-    steps = [step for key in details for event in history.of(key) for step in event.details.get("remedies", ())]
+    steps = [
+        step for key in history.list_keys() for event in history.of(key) for step in event.details.get("remedies", ())
+    ]
     optional: Mapping[str, Any] = {
         "failures": [found.dump() for found in general],
         "disks": history.read(HOST).get("disks"),
         "remedies": remedies.list_steps([Remedy(steps=(*(failure.remedies if failure else ()), *steps))]),
-        "not_notified": {key: own["not_notified"] for key, own in details.items() if own.get("not_notified")},
-        "recorded": {key: own["recorded"] for key, own in details.items() if "recorded" in own},
-        "instructions": [own["instruction"] for own in details.values() if "instruction" in own],
-        "_new_passphrases": [key for key, own in details.items() if own.get("is_reencrypted")],
+        **_fold_notes(history),
     }
     return cast(KeyValues, {**values, **{name: value for name, value in optional.items() if value}}), failure
+
+
+def _fold_notes(history: History) -> KeyValues:
+    """Return what the summary says about single keys, apart from their outcomes."""
+    details = {key: history.read(key) for key in history.list_keys()}
+    return KeyValues(
+        not_notified={key: own["not_notified"] for key, own in details.items() if own.get("not_notified")},
+        recorded={key: own["recorded"] for key, own in details.items() if "recorded" in own},
+        instructions=[own["instruction"] for own in details.values() if "instruction" in own],
+        _new_passphrases=[key for key, own in details.items() if own.get("is_reencrypted")],
+    )
 
 
 def _join_failures(of_host: Failure | None, errors: Mapping[str, ErrorRow], general: list[Failure]) -> Failure | None:

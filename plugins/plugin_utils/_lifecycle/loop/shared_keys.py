@@ -43,7 +43,7 @@ from .world import World
 
 def find_strategy_refusals(world: World, moves: Sequence[Move]) -> dict[str, ErrorRow]:
     """Refuse successors for shared keys in a play whose hosts cannot meet."""
-    if world.task.lockstep or not world.play.peers.exist:
+    if world.host.lockstep or not world.play.peers.exist:
         return {}
     errors = {}
     for move in moves:

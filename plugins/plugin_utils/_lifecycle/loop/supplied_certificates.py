@@ -57,11 +57,6 @@ def remove(world: World, planned: PlannedKey) -> Event:
     return Event(Move(planned.key, Step.RETIRE), changed=not error, error=error, stops=bool(error))
 
 
-def is_installed(key: PlannedKey) -> bool:
-    """Return whether a key has a valid supplied certificate that is installed."""
-    return key.row.get("is_supplied_installed", False) and not key.row["supplied"].problem
-
-
 def _note_certificate(world: World, der: bytes, chain: tuple[bytes, ...]) -> None:
     certificate = key_notes.parse_certificate(world.host.name, der)
     if world.host.vault is not None and certificate is not None:

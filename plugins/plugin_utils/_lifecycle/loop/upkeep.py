@@ -32,10 +32,9 @@ from ..provisioning import ca_order, cloned_keys, first_pass, split_addresses, u
 from ..provisioning.first_pass import Provisioned, Provisioning
 from ..provisioning.pass_results import PassOutcome
 from ..provisioning.provisioning_pass import NEW_KEY_ACTIONS, PassSettings
-from ..rotation import vanished_keys
 from ..rotation.actions import NextStep
 from ..rotation.rotation_items import REPLACING_VALUES
-from . import archives, facts, host_steps, left_out, passes
+from . import archives, facts, left_out, passes
 from .details import Details, OperationRows
 from .history import HOST, Depth, Event, Move, Step
 from .world import World
@@ -137,7 +136,7 @@ def _build_job(world: World, moves: Sequence[Move]) -> Provisioning:
         adopts_keys=True,
         unarchivable={key: unarchivable_keys.explain_not_generated(key) for key in unarchivable},
         owned=[item for item in items.owned if item.location in provided],
-        clones=host_steps.build_clone_context(world.task),
+        refuses_clones=True,
         refusals=_list_refusals(world, declared),
         missing=[key for key in keys if key in world.planned and _is_missing(world, key)],
     )
@@ -164,9 +163,8 @@ def _shows_no_key(world: World, key: str) -> bool:
 
 def _list_refusals(world: World, declared: Sequence[Declaration]) -> dict[str, KeyopsError]:
     """Return, by location, why no key may be generated there: one has vanished, or it must be another host's."""
-    refusals = {item.key: loss for item in declared if (loss := find_loss(world, item.key))}
-    addresses = host_steps.build_address_context(world.task)
-    if addresses is None:
+    refusals = {item.key: loss for item in declared if (loss := facts.find_loss(world, item.key))}
+    if world.host.vault is None:
         return refusals
     items = [
         item for item in declared if _is_missing(world, item.key) or item.options.get("regenerate") in REPLACING_VALUES
@@ -174,23 +172,8 @@ def _list_refusals(world: World, declared: Sequence[Declaration]) -> dict[str, K
     archived = [item for item in items if item.is_archived and not item.options.get("shared_hsm")]
     expected = lost_keys.find_expected_keys(world.host, []).on_host
     refusals.update(replaced_hosts.find_refusals(world.host, archived, world.params["key_owner"], expected))
-    refusals.update(split_addresses.find_refusals(addresses, items))
+    refusals.update(split_addresses.find_refusals(world.host, items))
     return refusals
-
-
-def find_loss(world: World, key: str) -> KeyopsError | None:
-    """Return the problem of a key that has vanished, unless another may take its place.
-
-    Only the generation knows whether the vault expects an archived key there.
-    """
-    planned = world.planned.get(key)
-    if planned is None or planned.row["key_id"] or planned.plan.problem is None:
-        return None
-    is_regenerated = world.scope.regenerates and world.items.get_declaration(key).options.get("regenerate") == "always"
-    # The CSR of a staged key is that of the new key, and no trace of a former one.
-    if is_regenerated or world.items.replaces_lost(key) or planned.row["is_staged"]:
-        return None
-    return None if vanished_keys.was_banned(world.host, planned.inspected.item, planned.row) else planned.plan.problem
 
 
 def _describe_rows(outcome: PassOutcome) -> Details:
@@ -293,9 +276,9 @@ def _report(world: World, job: Provisioning, outcome: PassOutcome) -> None:
         if world.host.check_mode and is_new_ca and certified["changed"]:  # its CRL cannot be asked for
             for host in (world.host.name, ""):  # an issuer without a host names a CA on the controller
                 ca_lineages.announce_overdue_renewal(ca_lineages.name_ca(host, certified["certificate"]))
-    if outcome.certified is not None and job.settings.clones:
+    if outcome.certified is not None:
         installed = {**world.connection.certificates, **outcome.certified.installed}
-        compare = partial(cloned_keys.report, job.settings.clones, job.items["private_key"], outcome, installed)
+        compare = partial(cloned_keys.report, world.host, job.items["private_key"], outcome, installed)
         world.comparisons.append(compare)
 
 

@@ -16,10 +16,10 @@ from ....module_utils._protocol.applied_keys import Options
 from ....module_utils._protocol.common import ErrorRow
 from ....module_utils._protocol.disk_keys import DiskItem
 from ....module_utils._protocol.step import AnyStep
-from ..._ansible.controller_task import ControllerTask
 from ..._ansible.declared_cas import DeclaredCas
-from ..._ansible.host_reply import HostFailed
+from ..._ansible.host_reply import HostFailed, SendStep
 from ..._ansible.item_origins import Origin
+from ..._ansible.managed_host import ManagedHost
 from ..._ansible.outcomes import Outcome
 from ..._certificates import ca_lineages
 from ..._certificates.key_facts import Criteria
@@ -27,7 +27,6 @@ from ..._custody.archive import lost_keys
 from ..._items.declarations import Declaration
 from ..._items.unknown_names import Names
 from ..._state.ledger.holders import Sharers
-from ..._state.vault.contract import Vault
 from ..declaration.module_items import ModuleLists
 from ..operations import archiving, isolation
 from ..operations.batch_connection import BatchConnection
@@ -46,7 +45,6 @@ from .history import HOST, Event, History, Move, Place, Step
 if TYPE_CHECKING:
     from ..._certificates.acme.renewal_information import RenewalAdvice
 
-Task = ControllerTask[Options, Vault | None]
 #: Stands for the identity of such an issuer in a plan.
 _NEW_CA = "a CA that this run creates"
 
@@ -84,21 +82,27 @@ class World:
     """
 
     def __init__(
-        self, task: Task, play: Play, declared: Sequence[Declaration], criteria: Criteria, history: History
+        self,
+        params: Options,
+        host: ManagedHost,
+        send: SendStep,
+        play: Play,
+        declared: Sequence[Declaration],
+        criteria: Criteria,
+        history: History,
     ) -> None:
         """Validate the items, and observe nothing yet."""
-        self.task = task
-        self.params = task.params
+        self.params = params
         self.play = play
         self.criteria = criteria
         self.history = history
         self.start = len(history.events)
-        self.scope = OUTAGE if task.params["outage"] else SCOPES[task.params["scope"]]
-        self.items = RotationItems(task.params, declared, task.host)
+        self.scope = OUTAGE if params["outage"] else SCOPES[params["scope"]]
+        self.items = RotationItems(params, declared, host.name)
         disks = [] if history.of(HOST, Step.ENROL) else self.list_disks()
-        self.connection = BatchConnection(task.send, disks, lambda: self.items.archive_settings)
-        self.host = task.describe_host(self.connection)
-        self.inspections = Inspections(task.policy)
+        self.connection = BatchConnection(send, disks, lambda: self.items.archive_settings)
+        self.host = replace(host, connection=self.connection)
+        self.inspections = Inspections(host.policy)
         self.issuers = Upkeep()
         self.planned: dict[str, PlannedKey] = {}
         self.outdated: set[str] = set()

@@ -26,8 +26,7 @@ from ....module_utils._base.remedies import offer
 from ....module_utils._pki.usage import csr_profiles, usages
 from ....module_utils._protocol import csr, key_certificate, private_key
 from ..._ansible import run_notes
-from ..._ansible.hsm_keys import ReadSharedKeys
-from ..._ansible.managed_host import ListLocations
+from ..._ansible.managed_host import ManagedHost
 from ..._certificates import current_certificates, issued
 from ..._certificates.issuer_kinds.issuer import SubjectKey
 from ..._state.ledger import certified_names, key_origins
@@ -36,18 +35,6 @@ from ..._state.vault.contract import Vault
 from .pass_results import PassOutcome
 
 _PAGE = "docs/reference/apply.md, Cloned hosts"
-
-
-@dataclass(frozen=True)
-class Context:
-    """The parts of ``ControllerTask`` that the comparison needs."""
-
-    vault: Vault | None
-    host: str
-    hosts: Sequence[str]
-    inventory: Sequence[str]
-    list_key_locations: ListLocations
-    read_shared_keys: ReadSharedKeys
 
 
 @dataclass(frozen=True)
@@ -75,34 +62,37 @@ class _Clone:
 
 
 def report(
-    context: Context, items: Sequence[private_key.KeyItem], outcome: PassOutcome, certificates: Mapping[str, str]
+    host: ManagedHost, items: Sequence[private_key.KeyItem], outcome: PassOutcome, certificates: Mapping[str, str]
 ) -> None:
     """Report each key of a pass that is cloned. ``certificates`` has the installed ones, by location."""
-    if len(context.hosts) < 2:
+    if len(host.all_names) < 2:
         return
-    uses = _list_signing_keys(context.host, items, outcome) + _list_decryption_keys(context.host, outcome, certificates)
+    uses = _list_signing_keys(host.name, items, outcome) + _list_decryption_keys(host.name, outcome, certificates)
     skipped = {*_list_exempt(items, outcome), *outcome.refused_clones}
     uses = [use for use in uses if use.location not in skipped]
-    messages.report(*(_explain(context, clone) for clone in _find_clones(context, uses)))
+    messages.report(*(_explain(host, clone) for clone in _find_clones(host, uses)))
 
 
 def find_refusals(
-    context: Context, items: Sequence[private_key.KeyItem], outcome: PassOutcome, needs_new_names: Callable[[str], bool]
+    host: ManagedHost,
+    items: Sequence[private_key.KeyItem],
+    outcome: PassOutcome,
+    needs_new_names: Callable[[str], bool],
 ) -> dict[str, SharingRefused]:
     """Return, by location, the refusal of each cloned signing key that a pass would certify for new names."""
     exempt = _list_exempt(items, outcome)
-    key_ids = {use.location: use.key_id for use in _list_signing_keys(context.host, items, outcome)}
-    found = find_signing_clones(context, {key: key_id for key, key_id in key_ids.items() if key not in exempt})
+    key_ids = {use.location: use.key_id for use in _list_signing_keys(host.name, items, outcome)}
+    found = find_signing_clones(host, {key: key_id for key, key_id in key_ids.items() if key not in exempt})
     return {key: refuse(message) for key, message in found.items() if needs_new_names(key)}
 
 
-def find_signing_clones(context: Context, key_ids: Mapping[str, str]) -> dict[str, Message]:
+def find_signing_clones(host: ManagedHost, key_ids: Mapping[str, str]) -> dict[str, Message]:
     """Return, by location, a message for each of these signing keys that is another host's and not accepted as such."""
-    if len(context.hosts) < 2:
+    if len(host.all_names) < 2:
         return {}
-    uses = [_Use(context.host, location, key_id, signs=True) for location, key_id in key_ids.items()]
-    clones = [clone for clone in _find_clones(context, uses) if clone.use.host == context.host]
-    found = {clone.place: _explain(context, clone) for clone in clones}
+    uses = [_Use(host.name, location, key_id, signs=True) for location, key_id in key_ids.items()]
+    clones = [clone for clone in _find_clones(host, uses) if clone.use.host == host.name]
+    found = {clone.place: _explain(host, clone) for clone in clones}
     return {location: message for location, message in found.items() if not messages.is_accepted(message)}
 
 
@@ -117,11 +107,11 @@ def _list_exempt(items: Sequence[private_key.KeyItem], outcome: PassOutcome) -> 
     return exempt.union(row["key"] for row in outcome.generated.rows if row["action"] in ("created", "replaced"))
 
 
-def _find_clones(context: Context, uses: Sequence[_Use]) -> list[_Clone]:
-    uses = [use for use in uses if _should_be_unique(context, use)]
+def _find_clones(host: ManagedHost, uses: Sequence[_Use]) -> list[_Clone]:
+    uses = [use for use in uses if _should_be_unique(host, use)]
     try:
-        originals = _find_originals(context.vault, uses)
-        found = [_compare(context, use, originals.get(use.key_id)) for use in uses]
+        originals = _find_originals(host.vault, uses)
+        found = [_compare(host, use, originals.get(use.key_id)) for use in uses]
     except VaultError as error:
         cause = f"its keys were not compared with those of other hosts: {error.cause}"
         messages.report(Message("keys-not-compared", cause))
@@ -159,14 +149,14 @@ def _list_decryption_keys(host: str, outcome: PassOutcome, certificates: Mapping
     return uses
 
 
-def _should_be_unique(context: Context, use: _Use) -> bool:
+def _should_be_unique(host: ManagedHost, use: _Use) -> bool:
     """Return whether a key is in use, and not on a shared HSM."""
     location = KeyLocation.parse(use.location)
     if location.is_successor or location.is_predecessor(use.key_id):
         return False
     if not location.may_have_other_users:
         return True
-    return all(key.identity != location.identity for key in context.read_shared_keys(use.host))
+    return all(key.identity != location.identity for key in host.read_shared_keys(use.host))
 
 
 def _find_originals(vault: Vault | None, uses: Sequence[_Use]) -> dict[str, str]:
@@ -177,26 +167,26 @@ def _find_originals(vault: Vault | None, uses: Sequence[_Use]) -> dict[str, str]
     return key_origins.find_originals(vault, signing_ids, decryption_ids)
 
 
-def _compare(context: Context, use: _Use, original: str | None) -> _Clone | None:
+def _compare(host: ManagedHost, use: _Use, original: str | None) -> _Clone | None:
     if original == use.host:
         return None
-    if context.vault is not None and original is not None and original in context.hosts:
-        declared = _list_declared(context, original)
-        names = key_origins.find_names_in_use(context.vault, original, use.key_id, use.location, declared)
+    if host.vault is not None and original is not None and original in host.all_names:
+        declared = _list_declared(host, original)
+        names = key_origins.find_names_in_use(host.vault, original, use.key_id, use.location, declared)
         if names is not None:
             return _Clone(use, original, use.location) if use.conflicts_with(names) else None
-    return _compare_within_run(context, use)
+    return _compare_within_run(host, use)
 
 
-def _list_declared(context: Context, host: str) -> list[str] | None:
+def _list_declared(host: ManagedHost, original: str) -> list[str] | None:
     """Return the locations of a host's items, without patterns; None if they are unknown."""
-    declared = context.list_key_locations(host)
+    declared = host.list_key_locations(original)
     if declared is None:
         return None
     return [location for location in declared if isinstance(location, str)]
 
 
-def _compare_within_run(context: Context, use: _Use) -> _Clone | None:
+def _compare_within_run(host: ManagedHost, use: _Use) -> _Clone | None:
     """Compare with the hosts that this run has provisioned. The one that is first in the inventory keeps the key."""
     topic = f"provisioned key {use.key_id}"
     # Each host writes before it reads, so of two that run at once, at least one sees the other.
@@ -209,13 +199,13 @@ def _compare_within_run(context: Context, use: _Use) -> _Clone | None:
     if not others:
         return None
 
-    positions = {host: position for position, host in enumerate(context.hosts)}
+    positions = {name: position for position, name in enumerate(host.all_names)}
     first, second, *_rest = sorted([use, *others], key=lambda other: (positions.get(other.host, -1), other.host))
     clone = second if first is use else use
     return _Clone(clone, first.host, use.location)
 
 
-def _explain(context: Context, found: _Clone) -> Message:
+def _explain(host: ManagedHost, found: _Clone) -> Message:
     clone = found.use
     original = found.original
     if clone.signs:
@@ -229,12 +219,12 @@ def _explain(context: Context, found: _Clone) -> Message:
             "with a new label (object=) and its own paths for certificate and CSR, set state: absent for this one, "
             "and run"
         )
-        command = format_key_run(context.inventory, limit=[clone.host])
+        command = format_key_run(host.inventory, limit=[clone.host])
         instruction = offer(escape_controls(f"{remedy}: {command}"), "correct")
     else:
         remedy = f"If {clone.host} is a clone, give it its own key{choose('', ' by running')}"
         selection = format_variable("keyops_rotate_key_ids", clone.key_id)
-        command = format_key_run(context.inventory, selection, limit=[clone.host])
+        command = format_key_run(host.inventory, selection, limit=[clone.host])
         instruction = offer(escape_controls(f"{remedy}: {command}"), "replace_key", key_id=clone.key_id)
     cause = escape_controls(f"{clone.location} on {clone.host} {problem} ({_PAGE})")
     place = found.place.partition("?")[0]

@@ -78,7 +78,7 @@ class PassSettings:
         unarchivable: By location, the refusal to generate each decryption key that lacks an item for step 2.
         owned: The items that fail after step 1 if their keys are another person's.
         is_rotation: See ``Generation``.
-        clones: If set, the signing keys that are another host's fail after step 1, unless they keep their names.
+        refuses_clones: Whether another host's signing keys fail after step 1, unless they keep their names.
         refusals: By location, why step 1 must not generate a key there.
         missing: The locations that are known to have no key. A banned key is replaced although the vault expects it.
     """
@@ -91,7 +91,7 @@ class PassSettings:
     unarchivable: Mapping[str, Refusal] = field(default_factory=dict)
     owned: Sequence[OwnedItem] = ()
     is_rotation: bool = False
-    clones: cloned_keys.Context | None = field(default=None, repr=False)
+    refuses_clones: bool = False
     refusals: Mapping[str, KeyopsError] = field(default_factory=dict)
     criteria: Criteria | None = None
     missing: Collection[str] = ()
@@ -225,11 +225,9 @@ class ProvisioningPass:
     def _refuse_clones(self) -> None:
         """Fail the signing keys that are another host's, if they would be certified for new names."""
         outcome = self._outcome
-        if self._settings.clones is None:
+        if not self._settings.refuses_clones:
             return
-        refusals = cloned_keys.find_refusals(
-            self._settings.clones, self._items["private_key"], outcome, self._needs_new_names
-        )
+        refusals = cloned_keys.find_refusals(self._host, self._items["private_key"], outcome, self._needs_new_names)
         errors = {key: refusal.build_row() for key, refusal in refusals.items()}
         if errors:
             outcome.refused_clones = list(errors)

@@ -10,8 +10,7 @@ A second key is not generated, and an existing one is a problem. ``split_shared`
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping, Sequence
 
 from ....module_utils._base import messages
 from ....module_utils._base.errors import SharingRefused, VaultError
@@ -22,26 +21,15 @@ from ....module_utils._base.playbook_names import APPLY
 from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.usage import usages
 from ..._ansible import run_notes
+from ..._ansible.managed_host import ManagedHost
 from ..._custody.owners import declared_owners
 from ..._items import typed
 from ..._items.declarations import Declaration
 from ..._state.ledger import address_keys, records
 from ..._state.ledger.address_keys import AddressKey, Split
 from ..._state.ledger.commands import format_command, format_limit, format_variables
-from ..._state.vault.contract import Vault
 
 _SHARING_PAGE = "docs/reference/apply.md, Keys that hosts share"
-
-
-@dataclass(frozen=True)
-class Context:
-    """The parts of the task that the comparison needs. ``hosts`` and ``inventory`` are as in ``ControllerTask``."""
-
-    vault: Vault
-    host: str
-    hosts: Collection[str]
-    inventory: Sequence[str]
-    check_mode: bool
 
 
 def list_addresses(declared: Iterable[Declaration]) -> dict[str, frozenset[str]]:
@@ -61,29 +49,29 @@ def list_addresses(declared: Iterable[Declaration]) -> dict[str, frozenset[str]]
     return addresses
 
 
-def find_refusals(context: Context, declared: Sequence[Declaration]) -> dict[str, SharingRefused]:
+def find_refusals(host: ManagedHost, declared: Sequence[Declaration]) -> dict[str, SharingRefused]:
     """Return, by location, why none of these items may get a new key: another host has or gets one for its address."""
-    addresses = list_addresses(declared) if len(context.hosts) > 1 else {}
+    addresses = list_addresses(declared) if len(host.all_names) > 1 else {}
     if not addresses:
         return {}
-    certified = address_keys.list_locations(context.vault, context.host)
+    certified = address_keys.list_locations(host.required_vault, host.name)
     refusals = {}
     for location in addresses.keys() - certified:
         for address in sorted(addresses[location]):
-            message = _find_other_key(context, location, address)
+            message = _find_other_key(host, location, address)
             if message:
                 refusals[location] = message.build_error(SharingRefused)
                 break
     return refusals
 
 
-def _find_other_key(context: Context, location: str, address: str) -> Message | None:
-    source = address_keys.find_key_to_share(context.vault, context.host, context.hosts, address)
-    other = source.host if source else _claim(context, address)
-    if other == context.host:
+def _find_other_key(host: ManagedHost, location: str, address: str) -> Message | None:
+    source = address_keys.find_key_to_share(host.required_vault, host.name, host.all_names, address)
+    other = source.host if source else _claim(host, address)
+    if other == host.name:
         return None
     if source:
-        share = _offer_transfer(context, source, context.host, location)
+        share = _offer_transfer(host, source, host.name, location)
     else:
         share = offer(f"run this again once {other} has its certificate, which prints the next step", "repeat")
     split = offer("set split_shared: true on both", "set_option", key=location, option="split_shared", value="true")
@@ -92,17 +80,17 @@ def _find_other_key(context: Context, location: str, address: str) -> Message | 
     return Message("second-key-for-address", escape_controls(cause), _escape(remedy), place=location)
 
 
-def _claim(context: Context, address: str) -> str:
+def _claim(host: ManagedHost, address: str) -> str:
     """Return the first host of this run that wants a key for an address."""
-    topic = f"first host of {address} in {context.vault.address}"
+    topic = f"first host of {address} in {host.required_vault.address}"
     with run_notes.lock(topic):
         claimants = run_notes.read(topic)
         if not claimants:
-            run_notes.add(topic, context.host)
-    return min(claimants, default=context.host)
+            run_notes.add(topic, host.name)
+    return min(claimants, default=host.name)
 
 
-def report(context: Context, items: Iterable[Mapping[str, object]], declared: Sequence[Declaration]) -> None:
+def report(host: ManagedHost, items: Iterable[Mapping[str, object]], declared: Sequence[Declaration]) -> None:
     """Add a host to the index, and report each address for which another host has other keys.
 
     Args:
@@ -113,14 +101,14 @@ def report(context: Context, items: Iterable[Mapping[str, object]], declared: Se
     if not any(item["certificate"] and item.get("usage") not in usages.SIGNING for item in in_use):
         return
     try:
-        splits = address_keys.find_splits(context.vault, context.host, context.hosts, context.check_mode)
-        messages.report(*(_explain(context, split, declared) for split in splits))
+        splits = address_keys.find_splits(host.required_vault, host.name, host.all_names, host.check_mode)
+        messages.report(*(_explain(host, split, declared) for split in splits))
     except VaultError as error:
         cause = f"its email addresses were not compared with those of other hosts: {error.cause}"
         messages.report(Message("keys-not-compared", cause))
 
 
-def _explain(context: Context, split: Split, declared: Sequence[Declaration]) -> Message:
+def _explain(host: ManagedHost, split: Split, declared: Sequence[Declaration]) -> Message:
     """Return the message. Its text is the same on both hosts, so that Ansible shows it once."""
     address = split.address
     source = split.source
@@ -134,8 +122,8 @@ def _explain(context: Context, split: Split, declared: Sequence[Declaration]) ->
         "If only one should have this address, correct the other's request. If you have just changed that, run "
         f"{APPLY.name} with {format_limit([target.host])} to record it. To share one key ({_SHARING_PAGE}), move "
         f"{target.location} and its certificate aside on {target.host}, and "
-    ) + _offer_transfer(context, source, target.host, target.location)
-    own = source if source.host == context.host else target
+    ) + _offer_transfer(host, source, target.host, target.location)
+    own = source if source.host == host.name else target
     if own.location not in list_addresses(declared):
         return Message("own-key-for-address", escape_controls(cause), _escape(remedy), own.location, own.key_id)
     text = "If each host needs its own key, set split_shared: true on both"
@@ -147,13 +135,13 @@ def _escape(remedy: Remedy) -> Remedy:
     return Remedy(escape_controls(remedy.text), remedy.steps)
 
 
-def _offer_transfer(context: Context, source: AddressKey, host: str, location: str) -> Remedy:
-    revisions = records.read_valid(context.vault, [source.key_id])[source.key_id]
+def _offer_transfer(host: ManagedHost, source: AddressKey, target: str, location: str) -> Remedy:
+    revisions = records.read_valid(host.required_vault, [source.key_id])[source.key_id]
     if not revisions:
         return Remedy(f"copy the key and certificate of {source.host} there, because that key is not archived")
 
     keys = [{"key_id": source.key_id, "key": location}]
-    variables = {"keyops_host": host, "keyops_reason": "sharing", "keyops_key_owner": revisions[-1].key_owner}
-    command = format_command(context.inventory, "request", format_variables({**variables, "keyops_request_keys": keys}))
+    variables = {"keyops_host": target, "keyops_reason": "sharing", "keyops_key_owner": revisions[-1].key_owner}
+    command = format_command(host.inventory, "request", format_variables({**variables, "keyops_request_keys": keys}))
     text = f"recover the key of {source.host} there"
     return offer(text, "recover", keyops_request_keys=json.dumps(keys), **variables) + f": {command}"
