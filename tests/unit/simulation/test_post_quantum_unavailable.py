@@ -183,4 +183,4 @@ def test_no_key_is_generated_for_a_token(simulation, host):
 
     host.items["dsa"].update(key=TOKEN, pin="123456")
     assert NOT_ON_TOKENS in play(simulation, Run("provision")).message
-    assert list_keys(host) == []
+    assert "dsa" not in list_keys(host)

@@ -189,6 +189,8 @@ def _judge_unfinished_switch(world: World, planned: PlannedKey) -> _Verdict:
         return _Verdict(details=Details(outcome="rotated" if is_activated else "unobserved"))
     if confirmation == "doubtful":
         return _Verdict(details={**report_unknown_server(world, planned), "outcome": "unconfirmed"})
+    if confirmation == "none" and world.host.check_mode:
+        return _Verdict(details=Details(outcome="unobserved"))
     if confirmation == "none":
         remedy = offer("see the warnings above, and run again", "repeat")
         return _Verdict(ServiceError(f"{key}: its services were not notified of the new key", remedy))

@@ -193,9 +193,9 @@ def _compare_within_run(host: ManagedHost, use: _Use) -> _Clone | None:
     run_notes.add(topic, json.dumps([use.host, use.location, sorted(use.names)]))
     others = []
     for note in run_notes.read(topic):
-        host, location, names = json.loads(note)
-        if host != use.host and use.conflicts_with(frozenset(names)):
-            others.append(_Use(host, location, use.key_id, use.signs))
+        other, location, names = json.loads(note)
+        if other != use.host and use.conflicts_with(frozenset(names)):
+            others.append(_Use(other, location, use.key_id, use.signs))
     if not others:
         return None
 

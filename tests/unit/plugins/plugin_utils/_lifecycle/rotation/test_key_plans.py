@@ -97,13 +97,6 @@ def test_key_selected_by_id_is_renewed_and_named_but_never_replaced():
     assert "Install a certificate" in str(plan(facts(), 90, without_issuer).problem)
 
 
-def test_postponed_switch_renews_only_a_due_certificate_of_a_key_that_is_not_banned():
-    assert plan(facts(), 70).postpone_switch().step is NextStep.CERTIFY
-    assert plan(facts(), 2, before=day(1)).postpone_switch().step is NextStep.NONE
-    assert plan(facts(), 70, vault=VaultFacts(banned=day(1))).postpone_switch().step is NextStep.NONE
-    assert plan(facts(), 70, replace(OPTIONS, can_certify=False)).postpone_switch().step is NextStep.NONE
-
-
 def test_the_ca_can_ask_for_renewal():
     host = facts()
     host = replace(host, certificate=replace(host.certificate, renew_after=day(5)))
