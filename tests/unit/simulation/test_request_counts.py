@@ -68,10 +68,10 @@ def count_rotation(fleet):
 
 @pytest.mark.parametrize("rotations", [1, pytest.param(5, marks=pytest.mark.full)])
 def test_the_requests_for_one_host_are_limited(fleet, rotations):
-    assert count(fleet, "provision") <= 107
+    assert count(fleet, "provision") <= 109
     assert count(fleet, "provision") <= 41
     assert count(fleet, "archive") <= 21
-    assert count_rotation(fleet) <= 222
+    assert count_rotation(fleet) <= 217
 
     # Up to seven location notes follow a summary, and the end of a journal takes a binary search.
     # Every 32 events, one worker also verifies the heads that the controller is about to forget.

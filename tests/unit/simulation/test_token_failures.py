@@ -193,10 +193,9 @@ def test_key_without_a_label_in_its_uri_is_renewed(world):
     certificate = Path(item["certificate"]).read_text()
     item["key"] = item["key"].replace(f";object={TOKEN_TLS_KEY}", "")
 
-    world.clock.advance(days=80)
+    world.clock.advance(days=85)
     outcome = play(world, "rotate", keyops_rotate_before=world.clock.now().strftime("%Y-%m-%dT%H:%M:%SZ"))
-    (problem,) = outcome.problems
-    assert problem.id == "requested-renewal-not-done" and "Replace id= in its URI with object=" in problem.text
+    assert not outcome.succeeded and "Replace id= in its URI with object=" in outcome.message
     assert Path(item["certificate"]).read_text() != certificate
 
 

@@ -8,11 +8,12 @@ import os
 from pathlib import Path
 from unittest import mock
 
+import pytest
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
 
-def test_a_due_key_is_renewed_until_its_group_is_recorded(simulation):
+def test_an_overdue_key_is_renewed_until_its_group_is_recorded(simulation):
     world = simulation.world
     world.records_groups = False
     item = world.add_host("mail").items["mail"]
@@ -24,21 +25,23 @@ def test_a_due_key_is_renewed_until_its_group_is_recorded(simulation):
     assert run("apply").succeeded
     key, certificate = Path(item["key"]).read_bytes(), Path(item["certificate"]).read_bytes()
     world.office.members.pop()
-    world.clock.advance(days=80)
+    world.clock.advance(days=85)
 
     outcome = run("apply")
 
     assert not outcome.succeeded and "leaving: carl" in outcome.message
     assert Path(item["key"]).read_bytes() == key and Path(item["certificate"]).read_bytes() != certificate
     run("agents")
-    world.clock.advance(days=80)
+    world.clock.advance(days=85)
     outcome = run("apply")
     assert outcome.succeeded, outcome.message
     assert Path(item["key"]).read_bytes() != key
 
 
-def test_no_successor_is_generated_for_groups_that_the_policy_refuses(simulation):
+@pytest.mark.parametrize("is_ca_on_controller", [True, False])
+def test_groups_that_the_policy_refuses_stop_a_successor_but_no_overdue_renewal(simulation, is_ca_on_controller):
     world = simulation.world
+    world.is_ca_on_controller = is_ca_on_controller
     item = world.add_host("mail").items["mail"]
 
     def run(**options):
@@ -46,7 +49,7 @@ def test_no_successor_is_generated_for_groups_that_the_policy_refuses(simulation
             return playbooks.play(world.build_site(), Run("apply", **options))
 
     assert run().succeeded
-    key = Path(item["key"]).read_bytes()
+    key, certificate = Path(item["key"]).read_bytes(), Path(item["certificate"]).read_bytes()
     world.variables["keyops_policy"] = {"all_usages": {"minimum_threshold": 3}}
     world.clock.advance(days=89)
 
@@ -54,3 +57,9 @@ def test_no_successor_is_generated_for_groups_that_the_policy_refuses(simulation
         outcome = run(check_mode=check_mode)
         assert not outcome.succeeded and "minimum_threshold" in outcome.message
     assert Path(item["key"]).read_bytes() == key and not Path(item["key"] + ".next").exists()
+    assert Path(item["certificate"]).read_bytes() != certificate
+
+    del world.variables["keyops_policy"]
+    before = set(simulation.ledger.observe().vault.objects)
+    assert run().succeeded
+    assert any(path.startswith("records/") for path in simulation.ledger.observe().vault.objects.keys() - before)

@@ -29,13 +29,13 @@ def read_pair(item):
 
 
 def assert_only_renewed(simulation, item, run, problem, manner=None):
-    """Let the certificate become due, and assert that the run renews it, has it served, and fails at its end."""
+    """Let the certificate become overdue, and assert that the run renews it, has it served, and fails."""
     key, certificate = read_pair(item)
-    simulation.world.clock.advance(days=80)
+    simulation.world.clock.advance(days=85)
 
     outcome = simulation.run(run, manner)
 
-    assert [found.id for found in outcome.problems] == [problem]
+    assert problem in outcome.message
     assert len(outcome.failures) == 1, outcome.message
     assert read_pair(item)[0] == key and read_pair(item)[1] != certificate
     assert simulation.world.hosts[0].manager.get_served_path("www").read_bytes() == read_pair(item)[1]
@@ -68,9 +68,7 @@ def test_an_obstacle_to_the_switch(simulation):
     item = provision(simulation)
     Path(item["key"]).chmod(0o644)
 
-    assert_only_renewed(
-        simulation, item, Run("rotate", skips_roles=True), "obstructed-switch", Manner(is_previewed=True)
-    )
+    assert_only_renewed(simulation, item, Run("rotate", skips_roles=True), "every user", Manner(is_previewed=True))
 
 
 @pytest.mark.parametrize(("option", "playbook"), [("key", "apply"), ("certificate", "rotate")])
@@ -93,7 +91,7 @@ def test_a_named_key_with_a_hard_link_is_renewed_and_fails_the_run(simulation):
     link(item["certificate"])
     run = Run("rotate", {"keyops_rotate_key_ids": [simulation.state.find_key(item["key"]).key_id]})
 
-    assert_only_renewed(simulation, item, run, "obstructed-switch")
+    assert_only_renewed(simulation, item, run, "hard link")
 
 
 def test_a_linked_file_with_other_content_is_replaced_only_once_it_is_overdue(simulation):

@@ -54,16 +54,19 @@ def check(world: World, moves: Sequence[Move]) -> Iterator[Event]:
     for find_errors in (*_OBJECTIONS, *(_OBSTACLES if step is Step.PROVIDE else ())):
         errors = find_errors(world, moves) if moves else {}
         for move in moves:
-            if move.key in errors and find_errors in _OBJECTIONS and _must_proceed(world, move):
-                yield Event(Move(move.key, Step.FIND), error=errors.pop(move.key))
+            if move.key in errors and _must_proceed(world, move, find_errors):
+                details = Details(skips_archive=True) if find_errors is _find_unusable_archiving else Details()
+                yield Event(Move(move.key, Step.FIND), error=errors.pop(move.key), details=details)
             elif move.key in errors:
                 yield Event(move, error=errors[move.key])
         moves = [move for move in moves if move.key not in errors]
 
 
-def _must_proceed(world: World, move: Move) -> bool:
-    """Return whether a move renews an overdue certificate. An objection then only fails the run."""
-    return move.depth is Depth.RENEWAL and facts.is_overdue(world.planned[move.key])
+def _must_proceed(world: World, move: Move, failed_check: _Check) -> bool:
+    """Return whether a move renews an overdue certificate despite a failed check, which then only fails the run."""
+    planned = world.planned[move.key]
+    is_possible = planned.has_record if failed_check is _find_unusable_archiving else failed_check in _OBJECTIONS
+    return is_possible and move.depth is Depth.RENEWAL and facts.is_overdue(planned)
 
 
 def _show_plans(world: World, moves: Sequence[Move]) -> None:
@@ -73,8 +76,6 @@ def _show_plans(world: World, moves: Sequence[Move]) -> None:
         planned = world.planned[move.key]
         plan = planned.plan
         messages.report(*planned.messages)
-        if plan.withheld and move.depth is Depth.RENEWAL:
-            messages.report(plan.withheld)
         if move.key not in shown:
             action = NextStep.CERTIFY if move.depth is Depth.RENEWAL else plan.step
             reasons = plan.describe_reasons() or "an earlier run has started that"
@@ -259,13 +260,24 @@ def _find_item_mistakes(world: World, moves: Sequence[Move]) -> _Errors:
     return errors
 
 
-def _find_archive_errors(world: World, moves: Sequence[Move]) -> _Errors:
-    """The vault or the recovery groups are unusable, or could not take a successor of this kind."""
+def _find_unusable_archiving(world: World, moves: Sequence[Move]) -> _Errors:
+    """The vault or the recovery groups are unusable, or the policy forbids the groups for a key that stays."""
     archived = [move for move in moves if world.build_lists(move.key, move.place)["key_archive"]]
     errors = _require(archived, functools.partial(_require_archiving, world))
     for move in archived:
-        if move.key not in errors and world.planned[move.key].row["next_key_id"] is None:
-            lists, settings = world.build_lists(move.key, move.place), world.items.archive_settings
+        if world.host.policy is not None and move.depth is Depth.RENEWAL and move.key not in errors:
+            settings, usage = world.items.archive_settings, str(world.planned[move.key].row["usage"])
+            require = functools.partial(archiving.require_allowed_groups, world.host, settings, usage)
+            errors.update(_require([move], require))
+    return errors
+
+
+def _find_unarchivable_successors(world: World, moves: Sequence[Move]) -> _Errors:
+    errors = {}
+    for move in moves:
+        lists = world.build_lists(move.key, move.place)
+        if lists["private_key"] and lists["key_archive"] and world.planned[move.key].row["next_key_id"] is None:
+            settings = world.items.archive_settings
             refusals = archiving.find_unarchivable(world.host, settings, lists["private_key"], lists["key_archive"])
             for refusal in refusals.values():
                 errors[move.key] = refusal.build_row()
@@ -287,5 +299,6 @@ _OBSTACLES: tuple[_Check, ...] = (
     _find_invalid_items,
     _find_issuer_errors,
     _find_item_mistakes,
-    _find_archive_errors,
+    _find_unusable_archiving,
+    _find_unarchivable_successors,
 )

@@ -65,8 +65,8 @@ class Details(TypedDict, total=False):
     is_generated: bool
     #: The key in use has a new certificate.
     is_certified: bool
-    #: The key stays although it was to be replaced, and that was reported.
-    is_withheld: bool
+    #: The archive cannot be updated, so a later run records the key's new certificate.
+    skips_archive: bool
     #: The predicted successor would have all that its switch needs.
     is_complete: bool
     #: The key waits in ``rotation_dir`` for its certificate.

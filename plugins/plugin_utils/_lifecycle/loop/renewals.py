@@ -72,7 +72,8 @@ def _build_job(world: World, moves: Sequence[Move], placement: Placement) -> Pro
     lists: ModuleLists = {module: [] for module in module_items.PASS_MODULES}
     for move in moves:
         for module, items in world.build_lists(move.key, move.place).items():
-            lists[module] += items
+            if not (module == "key_archive" and world.history.read(move.key).get("skips_archive")):
+                lists[module] += items
     abandoned = _find_abandoned_successors(world, [world.planned[move.key] for move in moves], placement)
     lists["private_key"] = [
         {**item, "lost": "replace"} if item["key"] in abandoned else item for item in lists["private_key"]
@@ -124,7 +125,6 @@ def _find_abandoned_successors(world: World, planned: Sequence[PlannedKey], plac
 
 
 def _build_event(world: World, move: Move, outcome: PassOutcome, errors: dict[str, ErrorRow]) -> Event:
-    planned = world.planned[move.key]
     location = _locate(world, move)
     is_successor = move.place is Place.SUCCESSOR
     error = errors.get(move.key)
@@ -136,8 +136,6 @@ def _build_event(world: World, move: Move, outcome: PassOutcome, errors: dict[st
     details = _describe_certificate(world, move, outcome, has_failed=bool(error), changed=changed)
     if generated and generated["action"] == "created":
         details["is_generated"] = True
-    if planned.plan.withheld:
-        details["is_withheld"] = True
     is_renewed = details.get("is_certified", False)
     return Event(
         move,

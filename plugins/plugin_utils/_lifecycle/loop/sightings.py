@@ -61,17 +61,20 @@ def _record(world: World, vault: Vault) -> ObservedKeys:
     """Record the keys and their issuers, and return the keys' entries if they were read."""
     host = world.host
     is_first = bool(world.list_new_events(Step.DESCRIBE))
+    noted = {}
     if is_first and world.scope.keeps_up:  # so that a later run finds out what became of a key that left the inventory
         provided = [item for item in world.items.upkeep_lists["private_key"] if item["key"] in world.planned]
         paths = first_pass.list_certificate_paths(provided)
-        managed_keys.record(vault, host.name, {key: path for key, path in paths.items() if not _is_successor(key)})
+        noted = {key: path for key, path in paths.items() if not _is_successor(key)}
+        managed_keys.record(vault, host.name, noted)
 
-    prefetching.fetch_observations(vault, host.name)
+    if world.scope.renews:
+        prefetching.fetch_observations(vault, host.name)
     lost = differences.find_lost(vault, host.name, _list_keys_without_certificate(world))
     recorded: ObservedKeys = {}
 
     def change(keys: ObservedKeys) -> None:
-        _apply(world, lost, keys)
+        _apply(world, lost, noted, keys)
         recorded.update(keys)
 
     observed_keys.update(vault, host.name, change)
@@ -131,8 +134,8 @@ def _list_keys_without_certificate(world: World) -> dict[str, str | None]:
     return {key: world.inspections.rows[key]["key_id"] for key in locations if key in world.inspections.rows}
 
 
-def _apply(world: World, lost: Mapping[str, str], keys: ObservedKeys) -> None:
-    known = set(keys)
+def _apply(world: World, lost: Mapping[str, str], noted: Iterable[str], keys: ObservedKeys) -> None:
+    known = {*keys, *noted}
     observed_keys.respell(keys, world.items.locations)
     events = world.list_new_events()
     for event in events:
@@ -209,7 +212,7 @@ def _apply_inspection(world: World, key: str, observed: ObservedKey) -> None:
     row = world.inspections.rows[key]
     certificate = _read_certificate(row) if row["key_id"] or world.scope.renews else None
     is_changed = certificate != observed.certificate
-    is_own = any(event.changed for event in world.history.of(key))
+    is_own = any(event.changed for event in world.history.of(key, Step.PROVIDE, Step.INSTALL, Step.SWITCH))
     if certificate and is_changed and world.scope.renews and not is_own:
         _store_certificate(world, row)
     observed.certificate = certificate

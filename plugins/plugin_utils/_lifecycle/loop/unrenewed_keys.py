@@ -54,8 +54,7 @@ def report_waiting(world: World, key: PlannedKey, remedy: Remedy) -> None:
 
 def report_idle(world: World, key: PlannedKey, is_new: bool) -> None:
     """Report a key without a next step, if it is overdue or was asked for."""
-    is_withheld = world.history.read(key.key).get("is_withheld")
-    if world.is_incident or is_withheld or (is_new and world.host.check_mode):
+    if world.is_incident or (is_new and world.host.check_mode):
         return
     problem = _explain_unrenewed(key)
     topic = f"renewal of {key.key} on {world.host.name}"

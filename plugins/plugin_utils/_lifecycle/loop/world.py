@@ -10,7 +10,6 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from ....module_utils._base.messages import Message
 from ....module_utils._protocol import key_rotation
 from ....module_utils._protocol.applied_keys import Options
 from ....module_utils._protocol.common import ErrorRow
@@ -28,7 +27,7 @@ from ..._items.declarations import Declaration
 from ..._items.unknown_names import Names
 from ..._state.ledger.holders import Sharers
 from ..declaration.module_items import ModuleLists
-from ..operations import archiving, isolation
+from ..operations import isolation
 from ..operations.batch_connection import BatchConnection
 from ..operations.batch_steps import Inspection
 from ..provisioning import ca_order, issuer_upkeep, unreloadable_units
@@ -241,7 +240,6 @@ class World:
             host.all_names,
             host.read_shared_keys,
             host.is_issuer,
-            self._find_group_refusal,
             host.has_fixed_crl_url,
             host.read_trusted_roots,
             renews=self.scope.renews,
@@ -261,12 +259,6 @@ class World:
         events = [event for key in keys for event in self.history.of(key, Step.FIND)]
         key_ids = [str(event.key_id) for event in events if event.details.get("may_be_shared")]
         return rotation_peers.find_sharers(key_ids, self.play.peers) if key_ids else {}
-
-    def _find_group_refusal(self, key: str) -> Message | None:
-        """Return why a key's successor could not be sealed to the recovery groups, or None."""
-        if not self.items.is_archived(key) or self.items.archive_error:
-            return None
-        return archiving.predict_refusal(self.host, self.items.archive_settings)
 
     def _describe(self, key: str, sharers: Mapping[str, Sharers]) -> InspectedKey:
         items = self.items

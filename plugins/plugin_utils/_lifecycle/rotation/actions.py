@@ -70,7 +70,6 @@ class KeyPlan:
         renews_successor: The successor's certificate is from another issuer than the desired one, or was refused.
         renewable_reasons: Those of the reasons that the run could end with a new certificate for the key in use.
         messages: What the run that executes the plan reports.
-        withheld: Why a key that was to be replaced only gets a new certificate. That fails the run at its end.
     """
 
     state: str
@@ -83,7 +82,6 @@ class KeyPlan:
     renews_successor: bool = False
     is_banned: bool = False
     renewable_reasons: tuple[Reason, ...] = ()
-    withheld: Message | None = None
 
     @property
     def may_not_match_item(self) -> bool:
@@ -101,10 +99,6 @@ class KeyPlan:
     def is_optional(self) -> bool:
         """Whether the only reason for a new certificate is an edit of its issuer's settings."""
         return self.step is NextStep.CERTIFY and [reason.check for reason in self.reasons] == [Check.TERMS_CHANGED]
-
-    def renew_instead(self, refusal: Message) -> KeyPlan:
-        """Return the plan for a key whose replacement is refused: only its due certificate is renewed."""
-        return replace(self, state="renew", step=NextStep.CERTIFY, renews_successor=False, withheld=refusal)
 
     def add_messages(self, *added: Message) -> KeyPlan:
         """Return the plan with further messages."""

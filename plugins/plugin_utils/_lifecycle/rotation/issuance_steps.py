@@ -131,7 +131,7 @@ def _keep_foreign_certificate(plan: KeyPlan, options: KeyOptions, host: HostFact
         return plan.add_messages(objection)
     refusal = replace(objection, cause=f"{objection.cause}. It is not replaced, although {plan.describe_reasons()}")
     problem = (refusal if plan.reasons else objection).build_error(RotationRefused)
-    kept = replace(plan, state="due", step=NextStep.NONE, renews_successor=False, withheld=None, problem=problem)
+    kept = replace(plan, state="due", step=NextStep.NONE, renews_successor=False, problem=problem)
     return replace(kept, renewable_reasons=())
 
 
@@ -217,11 +217,9 @@ def _build_idle_plan(key: KeyFacts, defects: _Defects, host: HostFacts, now: dat
 
 def _plan_key_on_shared_token(plan: KeyPlan, options: KeyOptions, refusal: KeyopsError) -> KeyPlan:
     """Plan a key that must not be replaced, because undeclared hosts use its token."""
-    if plan.renewable_reasons:
+    is_requested = any(not reason.futility for reason in due_reasons.select(plan.reasons, _REQUESTED_REPLACEMENTS))
+    if plan.renewable_reasons and not is_requested:
         cause = f"{refusal.cause.removesuffix('.')}. Its certificate is renewed instead, as with reuse_key: true"
-        requested = due_reasons.select(plan.reasons, _REQUESTED_REPLACEMENTS)
-        if any(not reason.futility for reason in requested):
-            return plan.renew_instead(Message("requested-renewal-not-done", cause, refusal.remedy, place=options.key))
         message = Message("renewed-instead-of-replaced", cause, refusal.remedy, place=options.key)
         return replace(plan, state="renew", step=NextStep.CERTIFY, messages=(message,))
     return replace(plan, state="shared", problem=refusal)
@@ -257,8 +255,6 @@ def _plan_key_of_unknown_hosts(plan: KeyPlan, options: KeyOptions, hosts: tuple[
     cause, retire = presence.explain_unknown(hosts, f"{options.key} is not replaced, because it was shared with it")
     remedy = retire + ". To give this host its own key anyway, " + _offer_split(options)
     message = Message("unknown-sharer", cause, remedy, place=options.key)
-    if plan.renewable_reasons:
-        return plan.renew_instead(message)
     return replace(plan, state="shared", problem=message.build_error(RotationRefused))
 
 
@@ -532,13 +528,10 @@ def _unless_obstructed(plan: KeyPlan, options: KeyOptions, host: HostFacts) -> K
     """Return the plan, without its rotation if the host would refuse the switch: nothing is spent on a successor."""
     if host.obstacle is None or (plan.is_banned and host.rename_obstacle == HARD_LINK):
         return plan
-    if not (plan.renewable_reasons and host.can_renew_despite_obstacle):
-        return replace(plan, step=NextStep.NONE, problem=RotationRefused(host.obstacle, host.obstacle_remedy))
-
-    cause = f"{options.key} is not replaced: {host.obstacle}"
     is_key_due = any(not reason.futility for reason in due_reasons.select(plan.reasons, due_reasons.OUTDATED))
-    if is_key_due or host.successor or not host.rename_obstacle:
-        return plan.renew_instead(Message("obstructed-switch", cause, host.obstacle_remedy, place=options.key))
+    can_keep_key = plan.renewable_reasons and host.can_renew_despite_obstacle and host.rename_obstacle
+    if is_key_due or host.successor or not can_keep_key:
+        return replace(plan, step=NextStep.NONE, problem=RotationRefused(host.obstacle, host.obstacle_remedy))
     cause = f"{options.key} gets a new certificate for its present key, as with reuse_key: true. {host.obstacle}"
     advice = Message("renewed-instead-of-replaced", cause, host.obstacle_remedy, place=options.key)
     return replace(plan, state="renew", step=NextStep.CERTIFY).add_messages(advice)

@@ -4,7 +4,7 @@
 
 """Keep a key in use if its host has found that a successor would be less usable (``RotatingStore.find_loss``).
 
-The refusal must not cause an outage (ADR 0052). So a due certificate is renewed with the present key, and a key that
+It must not cause an outage (ADR 0052). So an overdue certificate is renewed with the present key, and a key that
 cannot stay is replaced all the same. Its host then reports the loss as a problem.
 """
 
@@ -36,9 +36,7 @@ def withhold(plan: KeyPlan, options: KeyOptions, host: HostFacts, now: datetime.
     refusal = host.loss_refusal
     if refusal is None or plan.step not in (NextStep.PREPARE, NextStep.SWITCH):
         return plan
-    if plan.renewable_reasons:
-        return plan.renew_instead(refusal)
     ends_soon = host.certificate is not None and host.certificate.end <= now + replacements.LAST_RESORT
-    if plan.is_urgent or (ends_soon and not options.can_certify):
+    if not plan.renewable_reasons and (plan.is_urgent or (ends_soon and not options.can_certify)):
         return plan
     return replace(plan, step=NextStep.NONE, renews_successor=False, problem=refusal.build_error(RotationRefused))

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from ....module_utils._base import messages, remedies
-from ....module_utils._base.errors import FormatError, KeyopsError, RecoveryGroupRefused, RotationRefused
+from ....module_utils._base.errors import FormatError, KeyopsError, RotationRefused
 from ....module_utils._base.formats import times
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation, build_successor_name
@@ -62,9 +62,6 @@ from .rotation_rows import CheckedRow
 
 if TYPE_CHECKING:
     from ..._certificates.acme.renewal_information import RenewalAdvice
-
-#: Returns why the successor of the key at a location could not be sealed to the recovery groups, or None.
-FindGroupRefusal = Callable[[str], Message | None]
 
 
 @dataclass(frozen=True)
@@ -230,7 +227,6 @@ def plan_all(
     inventory_hosts: Collection[str],
     read_shared_keys: ReadSharedKeys,
     is_issuer: Callable[[str], bool],
-    find_group_refusal: FindGroupRefusal = lambda _key: None,
     has_fixed_crl_url: Callable[[str], bool] = lambda _key: False,
     read_trusted_roots: Callable[[], object] = lambda: None,
     renews: bool = True,
@@ -260,7 +256,6 @@ def plan_all(
     planned = [_protect_ca(key, records, criteria, is_issuer) for key in planned]
     planned = [_avoid_shared_crl_url(key, records, criteria, has_fixed_crl_url) for key in planned]
     planned = [_avoid_stray_secret(key, records, criteria) for key in planned]
-    planned = [_avoid_refused_groups(key, records, criteria, find_group_refusal) for key in planned]
 
     # Other hosts' notes are read only for the few keys whose plan depends on them.
     to_replace = {key.key: str(key.row["key_id"]) for key in planned if _is_to_be_replaced(key, criteria)}
@@ -352,23 +347,6 @@ def _avoid_stray_secret(key: PlannedKey, records: KeyRecords, criteria: Criteria
         return key
     refusal = stray_secrets.find_refusal(key.key, key.inspected.item["passphrase"])
     return key if refusal is None else _plan_refused(key, records, criteria, refusal)
-
-
-def _avoid_refused_groups(
-    key: PlannedKey, records: KeyRecords, criteria: Criteria, find_refusal: FindGroupRefusal
-) -> PlannedKey:
-    """Plan a key again if its successor could not be sealed to the recovery groups, unless the key is exposed."""
-    if key.plan.step is not NextStep.PREPARE or key.row["next_key_id"]:
-        return key
-    if key.row["key_id"] in criteria.compromised or due_reasons.select(key.plan.reasons, due_reasons.EXPOSED):
-        return key
-    refusal = find_refusal(key.key)
-    if refusal is None:
-        return key
-    refused = _plan_refused(key, records, criteria, refusal.build_error(RecoveryGroupRefused))
-    if refused.plan.problem is None:
-        messages.report(refusal)
-    return refused
 
 
 def _plan_refused(key: PlannedKey, records: KeyRecords, criteria: Criteria, refusal: KeyopsError) -> PlannedKey:

@@ -34,13 +34,6 @@ ENTRIES: tuple[Entry, ...] = (
         "For a PKCS#12 keystore, end the name in .p12 or .jks, and give the same path as `certificate`",
     ),
     Entry(
-        "obstructed-switch",
-        Kind.REFUSAL,
-        "A due key only gets a new certificate, because it cannot be replaced safely, as when every user can read it",
-        "Correct the cause that the message names, and run again",
-        is_acceptable=False,
-    ),
-    Entry(
         "less-usable-key-refused",
         Kind.REFUSAL,
         "A key is not replaced, because SSH, TLS 1.3 or a service with an ACL or a label could not use the new key",

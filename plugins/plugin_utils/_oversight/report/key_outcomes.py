@@ -391,7 +391,8 @@ def _read_renewals(result: ApplyResult, explained: Collection[str]) -> Iterator[
         state = rows[key]["state"] if key in rows else None
         if state not in ("current", None) or not error:
             request = _find_renewal_request(rows[key]) if key in rows else None
-            yield from _read_rotated_key(subject, state, outcome, request) if state or outcome["key_id"] else ()
+            if state or outcome["key_id"] or outcome["outcome"] == "renewed":  # an outage leaves no row
+                yield from _read_rotated_key(subject, state, outcome, request)
         elif key in result.get("services", {}).get("errors", ()):
             yield _describe_error(subject, "NOT confirmed in service", error)
         elif error["class"] == KeyLost.__name__ and key not in explained:

@@ -17,7 +17,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from ....module_utils._base.errors import HostError, IssuerRefused, OptionError
-from ....module_utils._protocol.key_certificate import Row, WaitingRow
+from ....module_utils._protocol.key_certificate import Row, WaitingRow, get_declared_key
 from ..._ansible.failures import Failure
 from ..._certificates import ca_dependants, held_orders, issuers
 from ..._certificates.issuer_kinds import registry
@@ -134,6 +134,7 @@ class Waits:
     def _describe_records(self, csrs: Sequence[WaitingCsr]) -> calls.ApplyOptions:
         # These two are options of key_certificate alone.
         rows: list[WaitingRow] = [{**csr.row, "renew": False, "replaces": None} for csr in csrs]
+        rows = [row for row in rows if not self._history.read(get_declared_key(row)).get("skips_archive")]
         certified = declarations.read([csr.item for csr in declared_csrs.describe(self._declared, rows)])
         return declared_csrs.describe_records(self._options, self._declared, certified)
 

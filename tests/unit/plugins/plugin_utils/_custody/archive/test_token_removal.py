@@ -284,7 +284,9 @@ def test_due_key_gets_no_successor_and_the_remedy_works(first, options):
 
 
 @pytest.mark.parametrize("is_key_due", [False, True])
-def test_due_certificate_is_renewed_for_the_same_key(first, monkeypatch, reported, is_key_due):
+def test_due_certificate_is_renewed_for_the_same_key_unless_another_is_requested(
+    first, monkeypatch, reported, is_key_due
+):
     # The token's helper process reads the real clock, so the first certificates are issued in the past.
     first.ca = authorities.authority(first.directory / "older-ca", days=90)
     authorities.backdate(first.ca, days=30)
@@ -294,10 +296,12 @@ def test_due_certificate_is_renewed_for_the_same_key(first, monkeypatch, reporte
     certificate = (first.key_dir / "www.pem").read_text()
     roles = renewing.Roles(first.host)
     result = roles.rotate(first.keys, issuer=issuer, key_ids=[key_id] if is_key_due else [])
-    assert not result.get("failed"), result["msg"]
-    ids = {message.id for message in reported if SHARED in message.cause and "renewed instead" in message.cause}
-    assert ids == {"requested-renewal-not-done" if is_key_due else "renewed-instead-of-replaced"}
-    assert (first.key_dir / "www.pem").read_text() != certificate
+    if is_key_due:
+        assert SHARED in result["msg"]
+    else:
+        assert not result.get("failed"), result["msg"]
+        assert {message.id for message in reported if SHARED in message.cause} == {"renewed-instead-of-replaced"}
+        assert (first.key_dir / "www.pem").read_text() != certificate
     assert first.has(key_id)
 
 

@@ -188,8 +188,8 @@ def test_nothing_is_spent_on_a_key_whose_switch_would_be_refused():
 
 def test_an_obstacle_to_the_switch_does_not_let_a_writable_certificate_expire():
     host = facts(obstacle="everyone can read it; set mode", can_renew_despite_obstacle=True)
-    renewed = plan(host, 60)
-    assert (renewed.step, renewed.withheld.id) == (NextStep.CERTIFY, "obstructed-switch")
+    refused = plan(host, 60)
+    assert refused.renewable_reasons and "set mode" in str(refused.problem)
     for criteria in ({"key_ids": ["old"]}, {"compromised": ["old"]}):
         assert "set mode" in str(plan(host, 2, **criteria).problem)
     assert plan(host, 60, compromised=["old"]).step is NextStep.NONE
@@ -199,11 +199,11 @@ def test_an_obstacle_to_the_switch_does_not_let_a_writable_certificate_expire():
 def test_a_pair_that_cannot_be_renamed_fails_only_if_its_key_is_due(kind, if_banned):
     host = facts(obstacle="it cannot be renamed", can_renew_despite_obstacle=True, rename_obstacle=kind)
     renewed = plan(host, 60)
-    assert (renewed.step, renewed.withheld, renewed.problem) == (NextStep.CERTIFY, None, None)
+    assert (renewed.step, renewed.problem) == (NextStep.CERTIFY, None)
     assert [message.id for message in renewed.messages] == ["renewed-instead-of-replaced"]
 
     assert plan(host, 2, key_ids=["old"]).problem
-    assert plan(host, 60, key_ids=["old"]).withheld.id == "obstructed-switch"
+    assert plan(host, 60, key_ids=["old"]).problem
     assert plan(host, 60, compromised=["old"]).step is if_banned
 
 
@@ -238,10 +238,10 @@ def test_key_with_a_fixed_name_fails_for_any_other_reason(today, criteria):
 LOSS = Message("less-usable-key-refused", "OpenSSH cannot load the new key")
 
 
-def test_key_with_a_less_usable_successor_stays_and_its_due_certificate_is_renewed():
+def test_key_with_a_less_usable_successor_stays_and_can_be_rescued():
     host = facts(loss_refusal=LOSS)
-    assert (plan(host, 1).problem, plan(host, 1).withheld) == (None, None)
-    assert (plan(host, 70).step, plan(host, 70).withheld) == (NextStep.CERTIFY, LOSS)
+    assert plan(host, 1).problem is None
+    assert plan(host, 70).renewable_reasons and LOSS.cause in str(plan(host, 70).problem)
     named = plan(host, 2, key_ids=["old"])
     assert named.step is NextStep.NONE
     assert LOSS.cause in str(named.problem)
@@ -327,9 +327,9 @@ def test_delivered_key_is_named_only_if_its_certificate_was_to_be_renewed():
     assert not plan(delivered, 6, KeyOptions("/k/jwt.key"), renew_before=day(5)).messages
 
 
-def test_a_key_of_an_unknown_host_gets_only_a_certificate_unless_it_is_banned():
+def test_a_key_of_an_unknown_host_is_not_replaced_unless_it_is_banned():
     host = replace(facts(), usage="key_agreement")
     vault = VaultFacts(unknown_hosts=("mail2",))
-    renewed = plan(host, 70, vault=vault)
-    assert (renewed.step, renewed.problem, renewed.withheld.id) == (NextStep.CERTIFY, None, "unknown-sharer")
+    refused = plan(host, 70, vault=vault)
+    assert refused.renewable_reasons and "(unknown-sharer)" in str(refused.problem)
     assert plan(host, 70, vault=replace(vault, banned=day(1))).step is NextStep.PREPARE

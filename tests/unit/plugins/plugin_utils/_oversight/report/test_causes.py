@@ -14,7 +14,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.report
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import fleet_audit
 
 NO_ROUTE = "Failed to connect to the host via ssh: ssh: connect to host 192.0.2.{} port 22: No route to host\r\n"
-RENEWED = {"keyops_rotation": {"removed": [], "results": [], "outcomes": {"/a": {"outcome": "renewed"}}}}
+RENEWED = {
+    "keyops_rotation": {
+        "removed": [],
+        "results": [],
+        "outcomes": {"/a": {"outcome": "renewed", "key_id": None, "error": None}},
+    }
+}
 
 
 def failed(name: str, message: str, error_class: str) -> Host:

@@ -45,7 +45,7 @@ def test_a_rotated_key_is_shown_with_the_service_that_lacks_it() -> None:
     rotation = {
         "removed": [],
         "results": [],
-        "outcomes": {"/a": {"outcome": "rotated", "key_id": "new"}},
+        "outcomes": {"/a": {"outcome": "rotated", "key_id": "new", "error": None}},
         "not_notified": {"/a": {"web": "it is stopped"}},
     }
     lines = summarize({"h": {"keyops_rotation": rotation}}, ["rotate"])
@@ -107,10 +107,7 @@ def test_each_key_of_a_rotation_has_its_own_cause() -> None:
         ("archive", {"__keyops_archived": {"unreachable": True, "msg": "why"}}),
         ("recover", {"__keyops_requested": {"failed": True, "msg": "why"}}),
         ("provision", {"__keyops_host_failure": "why"}),
-        ("provision", {"keyops_provisioned": {"services": {"errors": {"/a": {"class": "E", "message": "why"}}}}}),
-        ("provision", {"keyops_provisioned": {"uncertified": {"/a": "why"}}}),
         ("provision", {"keyops_provisioned": {"failures": [{"error_class": "E", "msg": "why"}]}}),
-        ("provision", {"keyops_provisioned": {"_losses": [{"error_class": "KeyLost", "msg": "why"}]}}),
         (
             "rotate",
             {"keyops_rotation": {"removed": [], "results": [], "outcomes": {}, "error_class": "E", "msg": "why"}},
@@ -135,14 +132,14 @@ def test_the_failure_of_a_host_is_not_hidden_by_another_error_of_one_of_its_keys
 
 
 def test_a_failed_key_without_a_row_is_named() -> None:
+    errors = {"/gone": {"class": "KeyLost", "message": "gone"}, "pkcs11:object=www": {"class": "Pin", "message": "why"}}
     provisioned = {
         "failed": True,
-        "error_class": "WrongPin",
-        "failed_keys": ["/gone", "pkcs11:object=www"],
+        "outcomes": {key: {"outcome": "failed", "key_id": None, "error": error} for key, error in errors.items()},
         "generated": {"results": [{"key": "/gone", "state": "lost"}]},
     }
     lines = summarize({"h": {"keyops_provisioned": provisioned}}, ["provision"])
-    assert lines == ["h: FAILED (WrongPin)", "h /gone: LOST", "h pkcs11:object=www: FAILED"]
+    assert [line for line in lines if line.startswith("h ")] == ["h /gone: LOST", "h pkcs11:object=www: FAILED"]
 
 
 @pytest.mark.parametrize(
