@@ -27,6 +27,8 @@ from simulation.player.runs import Outcome
 from simulation.vault_reader import VaultContents
 from simulation.world import World
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.loop import finding, history, loop
+
 DUE_AFTER_DAYS = 65
 #: An archived, encrypted decryption key, and a signing key. Each has a service.
 MAIL, SMTP = "mail", "smtp"
@@ -322,6 +324,35 @@ def list_cells() -> list:
 
 @pytest.mark.parametrize(("state_name", "edit"), list_cells())
 def test_apply_converges_or_names_the_problem(prepare, state_name, edit):
+    check_cell(prepare, state_name, edit)
+
+
+@pytest.mark.parametrize(("state_name", "edit"), list_cells())
+def test_the_history_is_the_only_state_between_steps(prepare, monkeypatch, state_name, edit):
+    """After each step, the loop gets a new world, and a history that has passed through JSON."""
+    create, take_step = loop.World.__init__, loop.take_step
+
+    def create_and_note(world, *arguments):
+        create(world, *arguments)
+        world.arguments = arguments
+
+    def take_step_and_forget(world):
+        if not take_step(world):
+            return False
+        events = history.load(json.loads(json.dumps(history.dump(world.history.events))))
+        start = world.start
+        create(world, *world.arguments[:-1], history.History(events))
+        world.start = start
+        loop._attempt(world, partial(finding.find, world))
+        return True
+
+    prepare(state_name)
+    monkeypatch.setattr(loop.World, "__init__", create_and_note)
+    monkeypatch.setattr(loop, "take_step", take_step_and_forget)
+    check_cell(prepare, state_name, edit)
+
+
+def check_cell(prepare: Callable[[str], Table], state_name: str, edit: str) -> None:
     state = STATES[state_name]
     with prepare(state_name).restore() as fleet:
         item = fleet.get_item("host1", state.name)

@@ -93,11 +93,16 @@ def take_step(world: World) -> bool:
     count = len(history.events)
     assumed = {own.key for own in found if own.is_assumed and moves[0].step not in _UNPREDICTED}
     _attempt(world, partial(_make, world, moves, assumed), moves)
-    if len(history.events) == count:
-        raise StateError(f"the step {moves[0].step.name} has left no event; please report this")
+    is_interrupted = any(event.stops_host or _is_overtaken(event) for event in history.events[count:])
+    if not (is_interrupted or all(history.covers(move) or history.is_stopped(move.key) for move in moves)):
+        raise StateError(f"the step {moves[0].step.name} has left out a key, and would be repeated; please report this")
     while world.outdated and not history.is_stopped(HOST):
         _attempt(world, world.refresh)
     return True
+
+
+def _is_overtaken(event: Event) -> bool:
+    return event.details.get("outcome") == "overtaken"
 
 
 def _make(world: World, moves: Sequence[Move], assumed: set[str]) -> Iterator[Event]:
