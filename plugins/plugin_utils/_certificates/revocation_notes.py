@@ -74,15 +74,22 @@ def call_ca[OutcomeT](
     if relay != NOTES_NEEDED and not _read_former_key_ids(outcome):
         return outcome
 
-    revoked = certificate_standing.list_noted_as_revoked(vault)
-    certificates = [pem.write("CERTIFICATE", der).decode() for der in revoked]
-    notes = {**notes, "certificates": certificates}
+    notes = {**notes, "certificates": _list_revoked(vault)}
     if relay == NOTES_NEEDED:
         outcome = call(notes)
         if not _read_former_key_ids(outcome):  # a former key's CRL may have become due meanwhile
             return outcome
     banned = standing.find_banned(vault, _read_former_key_ids(outcome))
     return call({**notes, "banned": sorted(banned)})
+
+
+def read_notes(vault: Vault | None) -> Notes | None:
+    """Return all notes, for a plan that is made without ``call_ca``."""
+    return None if vault is None else Notes(certificates=_list_revoked(vault), digest="")
+
+
+def _list_revoked(vault: Vault) -> list[str]:
+    return [pem.write("CERTIFICATE", der).decode() for der in certificate_standing.list_noted_as_revoked(vault)]
 
 
 def _read_former_key_ids(outcome: object) -> list[str]:

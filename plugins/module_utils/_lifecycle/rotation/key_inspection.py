@@ -118,9 +118,10 @@ def _build_row(
 def _find_hindrances(store: RotatingStore, rotation: Rotation) -> tuple[switch_obstacles.Obstacle | None, Loss | None]:
     """Return what prevents a switch that has not begun, or else what the successor would lose."""
     current = rotation.current
-    if current is None or rotation.active_switch:
+    if current is None or (rotation.active_switch and rotation.successor):
         return None, None
-    obstacle = switch_obstacles.find(store, rotation, current)
+    # During a switch, the loss is that of the next successor, which check mode cannot observe after the switch's end.
+    obstacle = None if rotation.active_switch else switch_obstacles.find(store, rotation, current)
     return obstacle, None if obstacle else store.find_loss(rotation, current)
 
 

@@ -57,13 +57,6 @@ def has_new_notes(records: Records, notes: Notes | None) -> bool:
     return notes is not None and records.has_new_notes(notes["digest"])
 
 
-def predict_doubts(
-    ca: CertificateAuthority, params: CaOptions, others: Sequence[CertificateAuthority]
-) -> list[messages.Message]:
-    """Return the doubts that would withhold the first CRL of a CA, without reading its records."""
-    return _list_doubts(params, crl_import.read(ca, _locate_ca_directory(params), others))
-
-
 def _list_doubts(params: CaOptions, earlier: crl_import.EarlierCrls) -> list[messages.Message]:
     doubts = list(earlier.doubts)
     if params["records"] and not os.path.isabs(params["records"]):

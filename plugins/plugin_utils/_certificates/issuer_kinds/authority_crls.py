@@ -25,6 +25,7 @@ from ....module_utils._protocol.issuer_types import RevocationRow
 from ....module_utils._protocol.signed_certificates import Options
 from ..._ansible import run_notes
 from ..._ansible.failures import Failure
+from ..._state.vault.contract import Vault
 from .. import issuer_settings, lost_records, revocation_notes
 from . import authority_checks
 from .issuer import CrlContext
@@ -80,15 +81,16 @@ def renew(settings: Mapping[str, Any], context: CrlContext) -> list[str]:
     return cast("list[str]", outcome.extra.get("renewed_crls") or [outcome.extra["crl"]])
 
 
-def predict_first_crl(params: Options, ca: CertificateAuthority, records: Records) -> None:
-    """Report the doubts for which an issuance would withhold the CA's first CRL."""
+def predict_first_crl(params: Options, ca: CertificateAuthority, records: Records, vault: Vault | None) -> None:
+    """Report why an issuance would withhold the CA's first CRL, from the same plan that the issuance makes."""
     if not ca.may_sign_crls or crl_dates.describe(ca, records)["next_update"]:
         return
     # Not at the top: a run with nothing to sign does not need it.
-    from ....module_utils._pki.ca import crl_update
+    from ....module_utils._pki.ca.crl_update import CrlUpdate
 
-    others = [former.ca for former in former_keys.find(params, ca)]
-    messages.report(*crl_update.predict_doubts(ca, params, others))
+    update = CrlUpdate(ca, records, params, [former.ca for former in former_keys.find(params, ca)])
+    update.plan(revocation_notes.read_notes(vault), check_mode=True)
+    messages.report(*update.doubts, *filter(None, [update.refusal]))
 
 
 def _has_former_key_to_attend(params: Options, ca: CertificateAuthority) -> bool:

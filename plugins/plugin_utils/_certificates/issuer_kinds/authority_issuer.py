@@ -159,7 +159,7 @@ class AuthorityIssuer(Issuer):
         crl_context = CrlContext(context.vault, context.playbook_dir, context.check_mode)
         return authority_crls.revoke(params, certificates, reason, crl_context)
 
-    def predict_messages(self, playbook_dir: str) -> None:
+    def predict_messages(self, playbook_dir: str, vault: Vault | None) -> None:
         if not self._is_at_hand:
             return
         params = issuer_settings.read_ca_options(self.settings, playbook_dir)
@@ -169,7 +169,7 @@ class AuthorityIssuer(Issuer):
         if unwritable:
             messages.report(unwritable)
             return
-        authority_crls.predict_first_crl(params, ca, records)
+        authority_crls.predict_first_crl(params, ca, records, vault)
         if not records.is_in_use():
             messages.report(describe_new_records(records.path, check_mode=True))
 

@@ -328,7 +328,7 @@ class Issuer(ABC):
         """Return the path of the CA on a vault server, at which the status can ask for those dates."""
         return None
 
-    def predict_messages(self, playbook_dir: str) -> None:
+    def predict_messages(self, playbook_dir: str, vault: Vault | None) -> None:
         """Report the messages that ``issue`` would cause, for check mode. ``check`` has passed."""
         return
 

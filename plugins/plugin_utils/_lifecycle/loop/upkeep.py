@@ -19,6 +19,7 @@ from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._protocol import key_certificate
 from ....module_utils._protocol.common import ErrorRow
 from ..._ansible import misspelt_variables
+from ..._ansible.failures import Failure
 from ..._ansible.managed_host import Placement
 from ..._certificates import ca_lineages, held_orders, new_ca_keys
 from ..._custody.archive import lost_keys
@@ -77,7 +78,7 @@ def provide(world: World, moves: Sequence[Move]) -> Iterator[Event]:
     observed = [key for key in keys if key in world.items.rotated]
     provisioned = passes.run(world, observed, job, expects_changes=any(_is_missing(world, key) for key in observed))
     outcome = provisioned.outcome
-    errors = passes.list_errors(outcome, keys)
+    errors = _list_errors(outcome, keys)
     yield passes.note_changes(Step.PROVIDE, outcome.list_all(), _describe_rows(outcome))
     yield from _build_events(world, moves, job, provisioned, errors)
     yield from _list_other_failures(outcome, errors, {move.key for move in moves})
@@ -88,6 +89,15 @@ def provide(world: World, moves: Sequence[Move]) -> Iterator[Event]:
         new_ca_keys.remember(outcome.generated.rows)
     if host.vault is not None and not (host.check_mode or outcome.fatal):
         _note_owners(world, outcome)
+
+
+def _list_errors(outcome: PassOutcome, keys: Sequence[str]) -> dict[str, ErrorRow]:
+    """Return the errors of the pass by location. An issuer's own words do not say which key lacks what."""
+    errors = dict(passes.list_errors(outcome, keys))
+    for key in (str(row["key"]) for row in outcome.certificate_rows if row["error"]):
+        if key in errors and key not in errors[key]["message"]:
+            errors[key] = Failure.of_row(errors[key]).add_context(f"No certificate for {key}").build_row()
+    return errors
 
 
 def _is_missing(world: World, key: str) -> bool:

@@ -177,7 +177,7 @@ def certify(job: Certification, inspection: HostReply[None, protocol.InspectionR
             issuer = registry.load(plan.issuer)
             messages.report(*issuer.check_host(host.all_names))
             if host.check_mode:
-                issuer.predict_messages(host.playbook_dir)
+                issuer.predict_messages(host.playbook_dir, host.vault)
     if not host.check_mode:
         context = IssuerContext(host.vault, host.playbook_dir, job.call)
         plans = subject_keys.verify_possession(plans, job.call)

@@ -25,7 +25,7 @@ from ....module_utils._base.playbook_names import choose
 from ....module_utils._base.remedies import offer
 from ....module_utils._pki.usage import csr_profiles, usages
 from ....module_utils._protocol import csr, key_certificate, private_key
-from ..._ansible import run_notes
+from ..._ansible import late_warnings, run_notes
 from ..._ansible.managed_host import ManagedHost
 from ..._certificates import current_certificates, issued
 from ..._certificates.issuer_kinds.issuer import SubjectKey
@@ -70,7 +70,20 @@ def report(
     uses = _list_signing_keys(host.name, items, outcome) + _list_decryption_keys(host.name, outcome, certificates)
     skipped = {*_list_exempt(items, outcome), *outcome.refused_clones}
     uses = [use for use in uses if use.location not in skipped]
-    messages.report(*(_explain(host, clone) for clone in _find_clones(host, uses)))
+    for use in uses:
+        if not use.signs:
+            run_notes.add(_name_certification(use, use.host), "installed")
+    for clone in _find_clones(host, uses):
+        if clone.use.signs or clone.use.host != host.name:
+            messages.report(_explain(host, clone))
+        else:  # this run may yet give the original the same names
+            topic = _name_certification(clone.use, clone.original)
+            late_warnings.report_unless_noted(topic, _explain(host, clone), host.name)
+
+
+def _name_certification(use: _Use, host: str) -> str:
+    """Return the topic under which a run notes that a host has a certificate for this key and these names."""
+    return json.dumps(["certified", host, use.key_id, sorted(use.names)])
 
 
 def find_refusals(

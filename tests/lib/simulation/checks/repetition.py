@@ -66,6 +66,8 @@ def _is_predictable(predicted: Transition, real: Transition) -> bool:
         return False  # check mode does not run the user's tasks
     if "(certificate-outside-trusted-roots)" in real.outcome.message and real.list_new_certificates():
         return False  # only the CA's answer shows its root; once that is on the host, check mode must predict this
+    if _has_failed_for_a_new_crl(real):
+        return False
     if _has_only_split_a_new_address(real):
         return False  # addresses are compared in certificates, and check mode obtains none
     ca_answer = real.world.variables.get("ca_answer", "")
@@ -79,6 +81,14 @@ def _is_predictable(predicted: Transition, real: Transition) -> bool:
     # Only the certificate that a CA has issued shows whether the host's clock accepts it.
     has_clock_conflict = any(remedy["action"] == "correct_clock" for remedy in real.outcome.remedies)
     return not (has_service_failed or has_remote_ca_failed or has_ca_refused or has_clock_conflict)
+
+
+def _has_failed_for_a_new_crl(real: Transition) -> bool:
+    """Return whether a run has failed for what a CA's host found while it signed. Check mode has no CA sign."""
+    message = real.outcome.message
+    if "(forgotten-revocation)" in message:
+        return not real.world.is_ca_on_controller and bool(real.list_new_certificates())
+    return "(hidden-revocations)" in message and any("/ca-records/" in path for path in real.list_changed_files())
 
 
 def _has_only_split_a_new_address(real: Transition) -> bool:

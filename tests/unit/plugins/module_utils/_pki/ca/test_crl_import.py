@@ -173,7 +173,8 @@ def test_a_damaged_crl_stops_neither_issuance_nor_the_record_of_a_revocation(
 
     earlier = openssl("crl", "-outform", "DER", stdin=write_crl(ca, {"1A": REVOKED_AT}))
     (ca.folder / "earlier.crl").write_bytes(earlier[:-9])
-    registry.load({"authority": {"key": str(ca.key), "certificate": str(ca.certificate)}}).predict_messages("/")
+    issuer = registry.load({"authority": {"key": str(ca.key), "certificate": str(ca.certificate)}})
+    issuer.predict_messages("/", None)
     (row,) = run("signed_certificates", ca, requests=[authorities.create_csr(tmp_path, "laptop", USAGE)]).results
     predicted, new_records, real = reported
     assert new_records.id == "new-ca-records"
