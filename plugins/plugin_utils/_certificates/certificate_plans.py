@@ -213,7 +213,7 @@ def build_plan(
         _require_complete_limits(item)
     refusal_note = inspection["refused"]
     is_refused = csr and refusal_note["order"] == csr.compute_order_digest(item, inspection)
-    if is_refused and not issued.is_obsolete_refusal(refusal_note["problem"]):
+    if is_refused and not (plan.is_renewal and issued.is_obsolete_refusal(refusal_note["problem"])):
         refusal = CertificateRefused(describe.escape_for_display(refusal_note["problem"]))
         return replace(plan, refusal=refusal, refusal_note=refusal_note)
     return plan

@@ -45,8 +45,8 @@ def site(tmp_path: Path) -> Site:
 def test_a_host_that_fails_halfway_shows_its_changes(site: Site) -> None:
     site.item["request"] = {"path": str(site.key / "mail.csr"), "subject": "CN=mail"}
     printed = site.play("provision", 2)
-    assert f"mail1 {site.key} {key_id(site.key)[:16]}: created, archived" in printed
-    assert re.search(r"mail1: FAILED\n(  .*\n)+  Error class: ", printed), printed
+    assert f"mail1 {site.key} {key_id(site.key)[:16]}: created, archived, FAILED" in printed
+    assert re.search(r"FAILED\n(  .*\n)+  Error class: ", printed), printed
     assert parse_changed_counts(printed, site.host) == [1]
 
 
