@@ -89,7 +89,7 @@ class LookupModule(LookupBase):
             if "default" not in options:
                 raise AnsibleTemplatePluginError(str(error)) from None
             # In a condition, an error would be printed three times, and in the audit it would stop all hosts.
-            return [{declarations.LIST_MISTAKE: str(error)}]
+            return [{declarations.MISTAKE: str(error)}]
         if joined is variables and "default" in options:
             return options["default"]
         return evaluate_lazily(get_templar(self), joined, joined.get(KEYS, []))

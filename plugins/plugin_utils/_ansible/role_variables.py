@@ -20,10 +20,13 @@ from ansible.module_utils.common.yaml import yaml_load
 from ansible.module_utils.parsing.convert_bool import boolean
 
 from ...module_utils._base.errors import OptionError
+from . import unreadable_lists
 from .module_runner import OWN_PLUGIN_FAILED
 from .variable_scope import VariableScope
 
 _ROLES = Path(__file__).parents[3] / "roles"
+#: The roles' variable with the keys on which a task works.
+_KEYS = "__keyops_keys"
 _TYPE_NAMES = {
     "bool": "true or false",
     "dict": "a dictionary",
@@ -81,6 +84,9 @@ class RoleVariables:
             try:
                 self._evaluated[name] = self._templar.template({name: self._variables[name]})
             except AnsibleError as error:
+                if name == _KEYS and (items := unreadable_lists.evaluate_each(self._templar, self._variables)):
+                    self._evaluated[name] = {name: items}
+                    return self._evaluated[name]
                 own_failure = OWN_PLUGIN_FAILED.search(str(error))
                 cause = f"{name.removeprefix('__')}: {error}"
                 raise OptionError(own_failure[1] if own_failure else cause) from None

@@ -21,6 +21,7 @@ from typing import Any
 from ...module_utils._base import remedies
 from ...module_utils._base.errors import OptionError
 from ...module_utils._base.remedies import Remedy
+from .._items.declarations import MISTAKE
 from . import ansible_internals, fact_names, key_lists, written_values
 from .variable_names import KEYS, list_key_lists
 from .variable_scope import VariableScope
@@ -74,6 +75,28 @@ def read_selected(templar: Any, variables: Mapping[str, Any]) -> Mapping[str, An
     if (conflicts or listed) and not items:  # in place of an empty list, the roles would read keyops_keys itself
         raise OptionError(". ".join([*map(str, separated.errors.values()), *conflicts]))
     return {**joined, KEYS: items}
+
+
+def evaluate_each(templar: Any, variables: Mapping[str, Any]) -> list[object] | None:
+    """Return a task's keys, with a mistake in place of the options that cannot be evaluated; None if a list cannot."""
+    try:
+        scope = VariableScope(templar, read_selected(templar, variables))
+        items = scope.read_list(KEYS)
+    except OptionError:
+        return None
+    if not isinstance(items, list):
+        return None
+    return [_evaluate_item(scope, item) if isinstance(item, Mapping) else item for item in items]
+
+
+def _evaluate_item(scope: VariableScope, item: Mapping[str, object]) -> dict[str, object]:
+    evaluated: dict[str, object] = {}
+    for option, value in item.items():
+        try:
+            evaluated.update(scope.evaluate({option: value}, KEYS))
+        except OptionError as error:
+            evaluated.setdefault(MISTAKE, str(error).removeprefix(f"{KEYS}."))
+    return evaluated
 
 
 def explain(templar: Any, variables: Mapping[str, Any]) -> OptionError | None:

@@ -4,7 +4,7 @@
 
 """Answer whether a key is still fit to be current, with one list of named checks for hosts and people.
 
-Each check states what it means for both. _lifecycle/rotation/key_plans.py acts on that for a host,
+Each check states what it means for both. _lifecycle/rotation/issuance_steps.py acts on that for a host,
 _workflows/people/delivery_plans.py for a person, and _oversight/status/deliveries.py reports on delivered keys.
 due_dates.py has the rule for validity periods.
 """

@@ -40,8 +40,8 @@ TWO_WAYS = offer(
 )
 #: The members that show which keys an item stands for, and whether they are archived. None is secret.
 SELECTING_OPTIONS = ("key", "usage", "purpose", "algorithm", "state", "match")
-#: The only member of an item that stands for lists which cannot be joined. It has the cause.
-LIST_MISTAKE = "_mistake"
+#: The member that says why an item cannot be read. An item without others stands for lists that cannot be joined.
+MISTAKE = "_mistake"
 
 #: The extended key usages of TLS, by name and as OIDs.
 _TLS_USAGES = ("serverAuth", "clientAuth", EXTENDED_KEY_USAGES["serverAuth"], EXTENDED_KEY_USAGES["clientAuth"])
@@ -334,8 +334,8 @@ def require_list(keys: object) -> None:
         raise OptionError("a list of keys was expected, and not the name of a role", TWO_WAYS)
     if not isinstance(keys, Sequence) or isinstance(keys, str) or not all(isinstance(item, Mapping) for item in keys):
         raise OptionError("a list of keys was expected, each a dictionary of options; a host without keys has []")
-    if len(keys) == 1 and LIST_MISTAKE in keys[0]:
-        raise OptionError(str(keys[0][LIST_MISTAKE]))
+    if len(keys) == 1 and list(keys[0]) == [MISTAKE]:
+        raise OptionError(str(keys[0][MISTAKE]))
 
 
 def _parse(written: Mapping[str, Any]) -> _Parsed:

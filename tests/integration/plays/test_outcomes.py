@@ -42,6 +42,14 @@ def site(tmp_path: Path) -> Site:
     return Site(tmp_path)
 
 
+def test_an_undefined_variable_stops_only_its_item(site: Site) -> None:
+    other = {"key": str(site.host.folder / "www.key"), "purpose": "tls_server", "names": ["{{ my_nmae }}"]}
+    printed = site.play("apply", 2, keyops_keys=[other, site.item])
+    assert f"mail1 {site.key} {key_id(site.key)[:16]}: created, archived" in printed
+    assert f"{other['key']}: names: " in printed and "'my_nmae' is undefined" in printed, printed
+    assert not Path(other["key"]).exists()
+
+
 def test_a_host_that_fails_halfway_shows_its_changes(site: Site) -> None:
     site.item["request"] = {"path": str(site.key / "mail.csr"), "subject": "CN=mail"}
     printed = site.play("provision", 2)

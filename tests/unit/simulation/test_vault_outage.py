@@ -9,6 +9,7 @@ import os
 import shutil
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 from unittest import mock
 
 import pytest
@@ -17,8 +18,13 @@ from simulation import pki
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import option_specs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import VaultUnavailable
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.failures import Failure
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.routines import outage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import good_standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.named import describe_address
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 
 DUE, OVERDUE = 65, 80
@@ -81,6 +87,19 @@ def test_overdue_certificates_are_renewed_without_a_crl_and_recorded_later(shop)
     outcome = shop.play("apply")
     assert outcome.succeeded and shop.read_certificate() == renewed, outcome.message
     assert not shop.play("apply").changed
+
+
+def test_a_server_is_remembered_although_its_options_rely_on_defaults(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    options = {"backend": "openbao", "url": "https://vault.example.com:8200", "token": "public"}
+    address = describe_address(validation.read(option_specs.VAULT, {"vault": options})[0]["vault"])
+    good_standing.Memory(address, "web").update({"/a": good_standing.Holder("id", "web")})
+    play = SimpleNamespace(host="web", select_vault=lambda _duty: {"vault": options})
+    run = SimpleNamespace(play=play, remember=lambda find: find())
+
+    selected = outage.select_options(run, {"keys": []}, Failure.of_error(VaultUnavailable("down")))
+
+    assert selected["outage"] == address
 
 
 def test_a_certificate_that_is_only_due_waits(shop):

@@ -28,7 +28,7 @@ from ....module_utils._stores.age import item_options as age_options
 from ..._certificates import issuers
 from ..._certificates.issuer_kinds import registry
 from ..._items import declarations, key_schema, refused_items, typed, typed_values
-from ..._items.declarations import Declaration
+from ..._items.declarations import MISTAKE, Declaration
 from . import option_hints
 
 #: An item of a module's option ``keys``, before that module validates it.
@@ -173,6 +173,8 @@ def _quote_names(options: ModuleItem) -> ModuleItem:
 
 def check_option_names(item: Mapping[str, Any]) -> None:
     """Raise OptionError if an item lacks ``key``, or if it or its ``request`` or ``verify`` has an unknown option."""
+    if MISTAKE in item:
+        raise OptionError(f"{item.get('key') or 'an item'}: {item[MISTAKE]}")
     request = item.get("request", {})
     if not isinstance(request, Mapping):
         raise OptionError(f"{item.get('key')}: request: must be a dictionary of options")

@@ -180,9 +180,10 @@ def read_confirmation(world: World, planned: PlannedKey) -> Confirmation:
     confirmation: Confirmation = "confirmed"
     if key in world.items.served:
         confirmation = events[-1].details.get("confirmation", "none")
-    # Check mode observes no service. It predicts that they load a key, unless they may just be stopped still.
+    # Check mode observes no service. It predicts that those which can be notified load the key.
     if confirmation == "none" and world.host.check_mode and events[-1].move.step is Step.SERVE:
-        confirmation = "confirmed" if planned.plan.reasons or any(event.changed for event in moves) else "none"
+        is_stopped = events[-1].details.get("not_notified") and not planned.plan.reasons
+        confirmation = "none" if is_stopped and not any(event.changed for event in moves) else "confirmed"
     if confirmation == "none" or (confirmation == "stopped" and not planned.plan.reasons):
         return confirmation
     is_activated = any(event.move.place is Place.SUCCESSOR for event in moves)

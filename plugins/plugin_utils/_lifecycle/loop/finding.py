@@ -106,8 +106,9 @@ def _find_first(world: World) -> Iterator[Event]:
 
 
 def _find_overdue(world: World) -> Iterator[Event]:
-    """Stop all keys but those that may be renewed without the vault. The run fails anyway, so no cause is named."""
+    """Stop all keys but those that may be renewed without the vault. The run fails anyway, so few causes are named."""
     yield Event(Move(HOST, Step.FIND), details=Details(names=dict(world.play.names)))
+    yield from _stop_mistaken(world)
     world.inspect_issuers()
     keys = [key for key in world.items.rotated if key not in world.items.mistakes and world.items.can_renew(key)]
     errors = world.inspect(keys)

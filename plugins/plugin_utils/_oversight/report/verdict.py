@@ -64,9 +64,8 @@ def _explain(progress: Progress) -> Failure:
         Progress.INTERRUPTED: "This host is unfinished, because the play has ended before its work was done",
         Progress.IN_OWN_TASKS: "This host is unfinished, because one of your own tasks has ended it",
     }
-    remedy = offer(
-        "Correct the cause above, such as a task of yours with 'meta: end_play', and run this again", "correct"
-    )
+    examples = "a service that did not come back, or a task of yours with 'meta: end_play'"
+    remedy = offer(f"Correct the cause above, such as {examples}, and run this again", "correct")
     return Failure.of_error(HostError(causes[progress], remedy + "."))
 
 

@@ -9,7 +9,9 @@ from __future__ import annotations
 import os
 from typing import cast
 
+from ....module_utils._base import option_specs
 from ....module_utils._base.errors import VaultUnavailable
+from ..._ansible import validation
 from ..._ansible.failures import Failure
 from ..._state.log import good_standing
 from ..._state.vault import backends
@@ -37,6 +39,7 @@ def _find_remembered_vault(run: Run) -> str:
     options = run.play.select_vault("archiver").get("vault")
     if not options:
         return ""
+    options = validation.read(option_specs.VAULT, {"vault": options})[0]["vault"]  # adds the defaults
     address = describe_address(options)
     if backends.select(options).is_local_database and not os.path.exists(address.partition(" ")[2]):
         return ""

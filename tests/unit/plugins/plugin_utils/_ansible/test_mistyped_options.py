@@ -9,6 +9,7 @@ from __future__ import annotations
 import importlib
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -44,6 +45,7 @@ def give(spec: dict, place: tuple, value: object) -> dict:
 def validated(module: str, options: dict) -> dict:
     action = object.__new__(importlib.import_module(PACKAGE + module).ActionModule)
     action._user_options = options
+    action._task = SimpleNamespace(check_mode=True)
     return action._validate_options()
 
 

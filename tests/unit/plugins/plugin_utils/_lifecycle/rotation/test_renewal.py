@@ -348,10 +348,11 @@ def test_absent_items_alone_need_no_call_to_the_host(site, monkeypatch):
 
 
 @pytest.mark.parametrize("key", ["relative.key", "pkcs11:nonsense", "/no/such/directory/old.key"])
-def test_an_absent_item_with_an_unusable_location_fails_no_rotation(site, key):
+def test_an_absent_item_with_an_unusable_location_fails_no_other_key(site, key):
     item = site.item("www")
     site.provision(item)
-    assert not site.rotate(item, {"key": key, "state": "absent"}).get("failed")
+    result = site.rotate(item, {"key": key, "state": "absent"})
+    assert [row["key"] for row in result["results"]] == [item["key"]] and result["outcomes"].keys() <= {key}
 
 
 def test_a_change_that_the_rotation_applies_is_not_named(site):
