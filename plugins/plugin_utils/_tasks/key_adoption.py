@@ -31,6 +31,7 @@ from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
 from .._certificates import ca_moves, issued, system_roots
 from .._certificates.issuer_kinds.issuer import Issuer
+from .._certificates.issuer_kinds.tasks_issuer import TasksIssuer
 from .._lifecycle.provisioning import unnamed_servers
 from .._oversight.report import adoption_text, audit_files
 from .._state.ledger import standing
@@ -131,13 +132,15 @@ def run(task: _Task, issuer: Issuer | None = None) -> TaskResult:
 
 
 def _may_renew(task: _Task, issuer: Issuer | None, chain: str) -> bool:
-    """Return whether there is no issuer, it has issued this certificate, or both may be publicly trusted."""
+    """Return whether there is no issuer, it may have issued this certificate, or both may be publicly trusted."""
     if issuer is None:
         return True
     try:
         current = issued.read(chain)
     except CertificateRefused:  # its CA is unknown
         return False
+    if isinstance(issuer, TasksIssuer) and not current.description["self_signed"]:
+        return True  # only its first certificate shows its CA, and that is compared before it is installed
     if issuer.may_be_public:
         return system_roots.verify([part.der for part in current.parts])
     return bool(ca_moves.has_issued(issuer, current, task.playbook_dir, task.vault))
