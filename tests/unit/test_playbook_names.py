@@ -43,7 +43,7 @@ OUTSIDE_APPLY = (
     "plugin_utils/_workflows/people/",
     "plugin_utils/_workflows/letters/",
     "plugin_utils/_custody/approvals/disk_requests.py",
-    "plugin_utils/_lifecycle/rotation/left_out.py",
+    "plugin_utils/_lifecycle/loop/left_out.py",
     "plugin_utils/_messages/catalogue/vault.py",
     "plugin_utils/_state/migration/",
     "plugin_utils/_tasks/decision_request.py",

@@ -159,7 +159,7 @@ def _list_observed_items(step: Transition, host: Host) -> list[dict]:
         return [item for item in items if item["key"] not in delivered]
     if step.run.playbook == "deliver":
         return [item for item in items if item["key"] in delivered]
-    return items
+    return [item for item in items if item.get("state") != "absent"]  # rotate leaves such a key and its certificate
 
 
 def _check_host(step: Transition, host: Host, rows: dict[str, dict]) -> Iterator[str]:

@@ -84,6 +84,9 @@ def _may_be_certified(step: Transition, host: Host, item: dict, key: Key) -> boo
     vault = step.before.vault
     is_in_run = host.is_reachable and step.sees(item) and host.name not in step.world.other_slice
     has_fleets_issuer = "request" in item and "issuer" not in item and step.world.public_ca is None
+    # A failed call of the team's role ends its play for the host, before the call with the inventory's keys.
+    if step.run.calls_roles and not step.outcome.succeeded and not step.world.is_declared_by_role(item):
+        is_in_run = is_in_run and not any(map(step.world.is_declared_by_role, host.items.values()))
     if not (is_in_run and has_fleets_issuer) or host.is_out_of_service or locations.is_on_token(item["key"]):
         return False
     if vault.has(f"freezes/ban/{key.key_id}") or not step.before.revoked.isdisjoint(key.certificates):

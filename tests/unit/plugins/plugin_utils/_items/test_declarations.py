@@ -39,6 +39,7 @@ def test_rules_receive_declarations_and_create_none():
     of_inventory |= {"inventory_mistakes.py", "job_inputs.py"}  # on behalf of the plugins that check the inventory
     of_inventory |= {"host_ties.py"}  # on behalf of _plan_batches
     of_inventory |= {"adoption_text.py"}  # for the items that adopt proposes
+    of_inventory |= {"mistaken_items.py", "search_scope.py"}  # for the readable part of an item with a mistake
     # No plugin has the items of people, which are built from a row and an entry.
     assert rules == of_inventory | {"key_entries.py", "new_keys.py"}
 

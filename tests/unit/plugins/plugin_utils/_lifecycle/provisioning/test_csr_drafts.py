@@ -125,7 +125,7 @@ def test_a_receipt_that_cannot_be_written_is_the_cause_and_stops_only_its_key(si
     site.before_call(3, obstruct)
     with pytest.raises(FileError) as failure:
         site.provision(site.mail, site.www)
-    assert list(failure.value.result["outcomes"]) == [site.mail["key"]]
+    assert failure.value.result["outcomes"][site.mail["key"]]["error"]["class"] == "FileError"
     assert "require_receipt" not in str(failure.value)
     assert Path(site.www["certificate"]).exists() and not Path(site.mail["request"]["path"]).exists()
 

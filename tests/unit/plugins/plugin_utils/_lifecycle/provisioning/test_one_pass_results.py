@@ -83,7 +83,7 @@ def test_it_ends_as_the_three_modules_do(scene, host):
 
 def test_check_mode_predicts_what_is_done(scene, host):
     predicted = provision(scene, host, check_mode=True)
-    assert [path.name for path in host.folder.glob("*.key")] == ["sign.key"]
+    assert not list(host.folder.glob("*.key"))
     assert states(predicted) == states(provision(scene, host))
     assert not provision(scene, host, check_mode=True)["changed"]
     assert len(host.calls) == 1
