@@ -119,7 +119,7 @@ def test_the_comparison_costs_the_original_nothing_and_each_clone_the_same(simul
             found = find(context, *arguments)
         assert not spies["_list"].called
         calls = spies["_read"].call_args_list + spies["_exists"].call_args_list
-        counts[context.host] = counts.get(context.host, 0) + sum(len(call.args[0]) for call in calls)
+        counts[context.name] = counts.get(context.name, 0) + sum(len(call.args[0]) for call in calls)
         return found
 
     monkeypatch.setattr(cloned_keys, "_find_clones", count_reads)

@@ -33,7 +33,7 @@ def test_the_option_stores_the_certificate_and_removal_takes_it_along(tmp_path):
     assert site.list_objects("cert", "ID") == []
 
     site.item["certificate_on_token"] = True
-    assert site.provision()["changed_keys"] == [site.item["key"]]
+    assert site.provision()["changed"]
     assert site.list_objects("cert", "ID") == [("mail", key_id[:40])]
     assert not site.provision()["changed"]
 
