@@ -201,7 +201,7 @@ outcomes:
     - C(doubt) has the message if a TLS server's stolen key was replaced, and its item names no service.
     - If the switch of a key on a shared HSM waits, C(outcome) is V(waiting) or V(failed), and C(waits_for) lists the
       hosts that are not ready.
-  returned: always
+  returned: unless the options are invalid
   type: dict
 expires:
   description:
