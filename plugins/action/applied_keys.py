@@ -114,7 +114,7 @@ class ActionModule(LifecycleAction):
         options = self._user_options
         if options.get("certify"):
             return bool(options.get("archive"))
-        if self._scope.keeps_up:
+        if self._scope.provides:
             return bool(options.get("keys") or options.get("disks"))
         return self._read_history().read(HOST).get("needs_vault", False)
 

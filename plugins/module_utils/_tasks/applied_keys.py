@@ -111,7 +111,7 @@ def _run_batch(task: _Task) -> FlowResult[protocol.Reply, None]:
             return FlowResult(False, [], relay=reply)
 
         changed = _run_steps(task, request, reply)
-        if not is_first_call:
+        if changed or not is_first_call:  # a key that the run has just generated has no fingerprint yet
             reply["fingerprints"] = _compute_fingerprints(watched, state_dir)
     return FlowResult(changed or bool(request.get("publish")), [], relay=reply)
 

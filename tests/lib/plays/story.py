@@ -190,7 +190,7 @@ class Machine:
         signing_key = read_private_key(self.log_signing_key, None, "log") if self.log_signing_key else None
         creating_modules = ("private_key", "key_archive", "key_import", "disk_keys")
         may_create_vault = module in creating_modules or bool(params.get("accept_new_vault"))
-        if module == "applied_keys" and actions.SCOPES[params["scope"]].keeps_up:
+        if module == "applied_keys" and actions.SCOPES[params["scope"]].provides:
             may_create_vault = True
         elif module == "applied_keys" and params["previous"]:
             may_create_vault = history.History(history.load(params["previous"])).read(history.HOST).get("needs_vault")

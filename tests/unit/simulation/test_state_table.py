@@ -291,6 +291,7 @@ SAMPLE = {
     ("waiting", "mode"),
     ("switched", "names"),
     ("vanished beside its successor", "passphrase"),
+    ("vanished beside its successor", "algorithm"),
     ("due", "issuer"),
 }
 

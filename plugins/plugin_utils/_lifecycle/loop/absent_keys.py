@@ -27,7 +27,7 @@ def find_offline_cas(world: World) -> Iterator[Event]:
     """Mark the keys of the offline CAs that are in use. They may be absent, so none is generated."""
     host = world.host
     for key in world.list_open():
-        if not world.scope.keeps_up or world.items.rotated[key]["usage"] != "certificate_signing":
+        if not world.scope.provides or world.items.rotated[key]["usage"] != "certificate_signing":
             continue
         copies = [absent_cas.read_copy(host.vault, name, key) for name in (host.name, "localhost")]
         # Only then is the inventory searched.
@@ -42,7 +42,7 @@ def find_offline_cas(world: World) -> Iterator[Event]:
 
 def judge_missing(world: World, key: str) -> Event | None:
     """Return the event of a location without a key if that is an offline CA's, or None."""
-    is_provided = world.scope.keeps_up and not world.history.read(key).get("is_offline")
+    is_provided = world.scope.provides and not world.history.read(key).get("is_offline")
     if is_provided or world.is_incident or not _is_offline_ca(world, key):
         return None
     return _skip_offline_ca(world, key)
@@ -74,7 +74,7 @@ def judge_unreadable(world: World, key: str, error: ErrorRow, services: key_serv
 
 def _may_be_provided(world: World, key: str) -> bool:
     """Return whether ``regenerate`` may replace the key, or its token may be one that check mode has not created."""
-    if not world.scope.keeps_up or world.history.read(key).get("is_offline"):
+    if not world.scope.provides or world.history.read(key).get("is_offline"):
         return False
     is_predicted = world.host.check_mode and not world.items.get_declaration(key).location.file
     return world.scope.regenerates or is_predicted

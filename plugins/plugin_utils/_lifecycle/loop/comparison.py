@@ -135,7 +135,7 @@ def _conclude(world: World, lost: str | None) -> Iterator[Event]:
 
 def _is_busy(world: World, planned: PlannedKey) -> bool:
     """Return whether the run is about to renew or replace a key."""
-    is_provided = world.scope.keeps_up and facts.lacks_only_certificate(planned)
+    is_provided = world.scope.provides and facts.lacks_only_certificate(planned)
     return planned.plan.step is not NextStep.NONE and not is_provided
 
 

@@ -81,7 +81,10 @@ def _classify(world: World, planned: PlannedKey, generated: Collection[str]) -> 
         return State.RESCUE if plan.renewable_reasons else State.BLOCKED
     if world.history.find_failed_renewal(planned.key):
         return State.RESCUE if can_rescue(world, planned) else State.BLOCKED
-    if is_new(world, planned, generated) and not (row["next_key_id"] and not _is_predicted_switch(world, planned.key)):
+    # A new key that stands in for a lost one beside its successor has no certificate, and is still to be replaced.
+    has_lost_successor = details.get("discarded_for") == row["key_id"] and not details.get("is_certified")
+    is_stand_in = (row["next_key_id"] or has_lost_successor) and not _is_predicted_switch(world, planned.key)
+    if is_new(world, planned, generated) and not is_stand_in:
         return State.BLOCKED if plan.may_not_match_item else State.CURRENT
     return _classify_plan(world, planned)
 
@@ -91,7 +94,7 @@ def _classify_plan(world: World, planned: PlannedKey) -> State:
     plan = planned.plan
     history = world.history
     if plan.step is NextStep.CERTIFY:
-        if world.scope.keeps_up and lacks_only_certificate(planned):
+        if world.scope.provides and lacks_only_certificate(planned):
             return State.CURRENT
         return State.RENEW if planned.inspected.options.can_certify else State.SUPPLIED
     if plan.step is NextStep.PREPARE and history.read(planned.key).get("is_complete"):

@@ -88,7 +88,7 @@ def _find_first(world: World) -> Iterator[Event]:
     yield Event(Move(HOST, Step.FIND), changed=has_changed, details=Details(names=dict(world.play.names)))
     yield from _stop_mistaken(world)
     yield from absent_keys.find_offline_cas(world)
-    absent = [item.key for item in world.items.selected if item.is_absent and world.scope.keeps_up]
+    absent = [item.key for item in world.items.selected if item.is_absent and world.scope.provides]
     yield from _change_passphrases(world, world.list_open([*world.items.rotated, *absent]))
     if world.list_open():
         standing.require_in_service(host.vault, host.name)
@@ -99,7 +99,7 @@ def _find_first(world: World) -> Iterator[Event]:
     yield from _observe(world)
     if world.is_incident:
         yield from departed_owners.stop(world)
-    if world.scope.keeps_up:
+    if world.scope.provides:
         others = [item.key for item in world.items.selected if item.key not in world.items.rotated]
         yield from (Event(Move(key, Step.FIND)) for key in world.list_open(others))
     unrenewed_keys.report_missing_certificates(world)
@@ -150,7 +150,7 @@ def _observe(world: World) -> Iterator[Event]:
     """Make the run's first call, which also answers all that an idle host is asked. Then plan the keys."""
     connection = world.connection
     keys = world.list_open()
-    if world.scope.keeps_up:
+    if world.scope.provides:
         upkeep.foresee(world)
     services = _attach_services(world)
     exports = _attach_exports(world)
@@ -204,7 +204,7 @@ def _attach_services(world: World) -> _ServiceInspection | None:
 
 def _attach_exports(world: World) -> _ExportInspection | None:
     exports = [item for item in world.params["exports"] if item["key"] in world.items.rotated]
-    are_kept = world.scope.keeps_up and world.params["keeps_delivered"]
+    are_kept = world.scope.provides and world.params["keeps_delivered"]
     if are_kept or not (exports and world.list_open()):
         return None
     return world.connection.attach(key_export_info.DEFAULT, None, exports, is_stable=True)
@@ -214,7 +214,7 @@ def _find_delivered(world: World, inspection: _ExportInspection) -> Iterator[Eve
     """Yield an event for each key that was delivered to its owner, and removed."""
     failure = inspection.failure
     reply = inspection.detach()
-    if failure and world.scope.keeps_up:  # a delivered key would be generated again
+    if failure and world.scope.provides:  # a delivered key would be generated again
         raise failure
     if failure:
         cause = f"keyops_exports: delivered keys may be reported as missing: {failure.cause}"
@@ -232,7 +232,7 @@ def _describe(world: World, planned: PlannedKey, report: _ServiceReport) -> Even
         return skipped
 
     details = Details(level=own_cas.count_level(world, planned))
-    if row["key_id"] or not world.scope.keeps_up:
+    if row["key_id"] or not world.scope.provides:
         details["not_after"] = row["not_after"]
     if services := report.rows.get(key):
         details["services"] = FoundServices(

@@ -69,7 +69,7 @@ def describe(world: World, moves: Sequence[Move]) -> Iterator[Event]:
         findings = replace(described_items.Findings.of(declared), encrypted_files=encrypted_files)
         described_items.record(world.host, findings, world.play.read_origin())
     # Invalid recovery groups are a mistake even while no key needs them.
-    error = world.items.archive_error if world.scope.keeps_up else None
+    error = world.items.archive_error if world.scope.provides else None
     yield Event(moves[0], error=error)
 
 

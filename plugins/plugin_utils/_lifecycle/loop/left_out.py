@@ -82,7 +82,7 @@ def _list_differences(world: World, planned: PlannedKey) -> Iterator[tuple[str, 
         if facts.find_loss(world, key) is None:
             yield "generated", "it does not exist"
         return
-    is_first = world.scope.keeps_up and facts.lacks_only_certificate(planned)
+    is_first = world.scope.provides and facts.lacks_only_certificate(planned)
     stays = plan.step is NextStep.NONE or is_first or not world.scope.renews
     if row["has_other_protection"] and not (plan.is_banned and world.scope.renews):
         yield "given the permissions of its item", "its file lacks the mode, owner, group or passphrase of its item"
@@ -112,7 +112,7 @@ def report_renewal(world: World, planned: PlannedKey) -> None:
 
 
 def _advises_on_upkeep(world: World) -> bool:
-    return not (world.scope.keeps_up or world.is_incident)
+    return not (world.scope.provides or world.is_incident)
 
 
 def _report(key: str, difference: str, remedy: Remedy) -> None:

@@ -90,7 +90,7 @@ def fold(history: History, scope: Scope) -> tuple[KeyValues, Failure | None]:
     """Return the values for all events so far, and the failure if there is any."""
     outcomes = {key: row for key in history.list_keys() if (row := _build_outcome(history, key))}
     values = KeyValues(outcomes=outcomes)
-    if scope.keeps_up:
+    if scope.provides:
         values.update(_fold_upkeep(history))
     if scope.renews and history.of(HOST, Step.FIND):
         values.update(_fold_renewals(history))

@@ -62,7 +62,7 @@ def _record(world: World, vault: Vault) -> ObservedKeys:
     host = world.host
     is_first = bool(world.list_new_events(Step.DESCRIBE))
     noted = {}
-    if is_first and world.scope.keeps_up:  # so that a later run finds out what became of a key that left the inventory
+    if is_first and world.scope.provides:  # so that a later run finds out what became of a key that left the inventory
         provided = [item for item in world.items.upkeep_lists["private_key"] if item["key"] in world.planned]
         paths = first_pass.list_certificate_paths(provided)
         noted = {key: path for key, path in paths.items() if not _is_successor(key)}

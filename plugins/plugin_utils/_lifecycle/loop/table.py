@@ -109,7 +109,7 @@ def list_route(facts: Facts, scope: Scope) -> list[Move]:
         State.CURRENT: ([provide], []),
     }
     upkeep, renewal = routes[facts.state]
-    route = upkeep if scope.keeps_up and not facts.is_offline else []
+    route = upkeep if scope.provides and not facts.is_offline else []
     if scope.renews and facts.level:
         route += [Move(facts.key, Step.COMPARE), *renewal, *([move(Step.RETIRE)] if facts.has_leftovers else [])]
     return [*route, move(Step.JUDGE)]

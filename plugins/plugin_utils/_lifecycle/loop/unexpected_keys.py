@@ -53,7 +53,7 @@ def find_errors(world: World, planned: Sequence[PlannedKey]) -> dict[str, ErrorR
 def _report_overwritten(world: World, key: displaced_keys.FoundKey, lost_id: str) -> None:
     """Report the archived key that a former key has overwritten. A run with upkeep does so when it archives."""
     location = key.location.text
-    if not (world.scope.keeps_up or key.is_accepted or world.items.replaces_lost(location)):
+    if not (world.scope.provides or key.is_accepted or world.items.replaces_lost(location)):
         overwritten_keys.report(world.host, {location: key.key_id}, {lost_id: location}, matches=())
 
 

@@ -74,7 +74,7 @@ def report_missing_certificates(world: World) -> None:
     for location in world.list_open(world.planned):
         key = world.planned[location]
         options = key.inspected.options
-        will_exist = bool(key.row["key_id"]) or (world.scope.keeps_up and not key.inspected.is_delivered)
+        will_exist = bool(key.row["key_id"]) or (world.scope.provides and not key.inspected.is_delivered)
         lacks_certificate = bool(options.certificate) and will_exist and not key.row["leaf"]
         has_other_work = key.plan.step is not NextStep.NONE or key.plan.problem is not None
         is_explained = has_other_work and (world.scope.renews or not key.row["key_id"])

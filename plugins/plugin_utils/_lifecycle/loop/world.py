@@ -148,7 +148,7 @@ class World:
     def awaits_ca(self, key: str) -> bool:
         """Return whether a key's issuer is a CA in the controller's files that the run has yet to create."""
         has_waited = bool(self.history.of(HOST, Step.MEET)) and not self.host.check_mode
-        if self.play.cas is None or has_waited or not (self.scope.keeps_up and self.scope.renews):
+        if self.play.cas is None or has_waited or not (self.scope.provides and self.scope.renews):
             return False
         return ca_order.is_to_be_created(self.items.get_issuer(key), self.play.cas, self.host.playbook_dir)
 

@@ -34,14 +34,14 @@ class Scope:
     """What a run allows. What it leaves out becomes its advice.
 
     Attributes:
-        keeps_up: It generates keys, and corrects those that differ from their items.
+        provides: It generates keys, and corrects those that differ from their items.
         renews: It renews and replaces what is due, and with that looks after CRLs, old keys and disk keys.
         regenerates: The option ``regenerate`` may replace a key without a rotation.
         has_partial_lists: Several roles may each pass their own items, so a key without one may be another call's.
         only_rescues: The vault does not answer, so overdue certificates are renewed, and nothing else is done.
     """
 
-    keeps_up: bool
+    provides: bool
     renews: bool
     regenerates: bool = False
     has_partial_lists: bool = False
@@ -49,12 +49,12 @@ class Scope:
 
 
 SCOPES = {
-    "apply": Scope(keeps_up=True, renews=True, has_partial_lists=True),
-    "provision": Scope(keeps_up=True, renews=False, regenerates=True),
-    "rotate": Scope(keeps_up=False, renews=True),
+    "apply": Scope(provides=True, renews=True, has_partial_lists=True),
+    "provision": Scope(provides=True, renews=False, regenerates=True),
+    "rotate": Scope(provides=False, renews=True),
 }
 #: It replaces the role's scope in a call with the option ``outage``.
-OUTAGE = Scope(keeps_up=False, renews=True, only_rescues=True)
+OUTAGE = Scope(provides=False, renews=True, only_rescues=True)
 
 
 @dataclass(frozen=True)

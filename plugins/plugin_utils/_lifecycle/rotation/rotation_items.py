@@ -112,7 +112,7 @@ class RotationItems:
             if item.has_old_passphrase:
                 passphrase_changes.read_change(item)
 
-        kept_up = managed if self._scope.keeps_up else []
+        kept_up = managed if self._scope.provides else []
         if not self._scope.regenerates:
             kept_up = [_keep_key(item) for item in kept_up]
         has_groups = bool(self._params["recovery_groups"])
@@ -131,7 +131,7 @@ class RotationItems:
     @cached_property
     def archive_settings(self) -> ArchiveSettings:
         """The validated options of key_archive other than ``keys``; reading them raises OptionError."""
-        return module_items.read_archive_settings(self.given_archive_settings, self.declared, self._scope.keeps_up)
+        return module_items.read_archive_settings(self.given_archive_settings, self.declared, self._scope.provides)
 
     @cached_property
     def archive_error(self) -> ErrorRow | None:
@@ -253,7 +253,7 @@ class RotationItems:
         lost = foreign_certificates.list_lost(desired.content, current, issuer.may_be_public)
         missing = foreign_certificates.list_missing(desired.content, bool(item["subject_alt_name"]), current)
         return ForeignCertificate(
-            missing=tuple(missing) if self._scope.keeps_up else (),  # rotate corrects no names
+            missing=tuple(missing) if self._scope.provides else (),  # rotate corrects no names
             lost=foreign_certificates.explain_lost(key, key_id, lost) if lost else None,
             other_ca=foreign_certificates.explain_other_ca(key, current) if is_issuer is False else None,
             has_unknown_ca=is_issuer is None,

@@ -86,7 +86,7 @@ class Apply(Routine[Inputs]):
         checks_vault = self._scope.renews and "keyops_vault" in self.run.play.variables
         if options["keys"] == [] and options["disks"] == [] and not checks_vault:
             return
-        if self._has_trust_files and self._scope.keeps_up:
+        if self._has_trust_files and self._scope.provides:
             options["trust_scope"] = services.name_trust_scope(self.run, waits.TRUST_CALLER)
 
         try:
@@ -113,7 +113,7 @@ class Apply(Routine[Inputs]):
             "services": self._services.describe(),
             **failures.defer([failure, self._unreadable]),
         }
-        if self._scope.keeps_up:
+        if self._scope.provides:
             result["by_key"] = key_results.describe(values, of_host.get("recovered", {}), self._declared, self._issuer)
             result["tokens"] = of_host.get("tokens")
         optional = {
@@ -177,7 +177,7 @@ class Apply(Routine[Inputs]):
 
     def _list_owed_by_inventory(self) -> list[Move]:
         owed = self._waits.list_asks(set(self._history.list_keys()))
-        if self._has_trust_files and self._scope.keeps_up and self._history.list_keys():
+        if self._has_trust_files and self._scope.provides and self._history.list_keys():
             owed.append(Move(HOST, Step.TRUST, level=LEAF))
         return owed
 
@@ -202,7 +202,7 @@ class Apply(Routine[Inputs]):
     def _end_for_host_failure(self) -> None:
         """Fail the task at once, unless the role has to report changes first."""
         has_changes = self.run.has_changed or self._history.read(HOST).get("tokens")
-        if not (self._scope.keeps_up and has_changes):
+        if not (self._scope.provides and has_changes):
             result = {**self.build_result(), "failed": True}
             del result["fails_later"]
             raise Stopped(result)

@@ -72,7 +72,7 @@ def read(role: str, variables: RoleVariables) -> Inputs:
         recovers=role == "apply" and variables.is_true("keyops_apply_recover"),
         defers_shared_keys=variables.is_true("__keyops_defers_shared_keys"),
     )
-    if scope.keeps_up:
+    if scope.provides:
         inputs["tokens"] = variables.read("keyops_tokens")
     if variables.is_true("__keyops_switches_shared_keys"):
         inputs["earlier_result"] = variables.get_result(RESULTS[role])

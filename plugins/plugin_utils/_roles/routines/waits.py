@@ -126,7 +126,7 @@ class Waits:
         yield from self._find_cas([event for event in causes if "order" not in event.details])
         causes = [event for event in causes if "order" in event.details]
         issuer = self._options.get("issuer")
-        certification = Certification(self._run, issuer, self._describe_records, creates_cas=self._scope.keeps_up)
+        certification = Certification(self._run, issuer, self._describe_records, creates_cas=self._scope.provides)
         certification.obtain(declared_csrs.describe(self._declared, [event.details["order"] for event in causes]))
         for cause in causes:
             yield self._conclude_order(cause, certification)
@@ -235,7 +235,7 @@ class Waits:
             key for key, events in causes.items() if any(event.details.get("is_announced") for event in events)
         ]
         is_renewal = any(event.move.level for events in causes.values() for event in events)
-        records_loaded = self._scope.keeps_up and not (is_renewal or history.is_stopped(HOST))
+        records_loaded = self._scope.provides and not (is_renewal or history.is_stopped(HOST))
         notification = self.services.notify(list(causes), announced, records_loaded)
 
         failure = self.services.failure
