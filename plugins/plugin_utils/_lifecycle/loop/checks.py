@@ -266,7 +266,8 @@ def _find_unusable_archiving(world: World, moves: Sequence[Move]) -> _Errors:
     errors = _require(archived, functools.partial(_require_archiving, world))
     for move in archived:
         if world.host.policy is not None and move.depth is Depth.RENEWAL and move.key not in errors:
-            settings, usage = world.items.archive_settings, str(world.planned[move.key].row["usage"])
+            settings = world.items.archive_settings
+            usage = str(world.planned[move.key].row["usage"])
             require = functools.partial(archiving.require_allowed_groups, world.host, settings, usage)
             errors.update(_require([move], require))
     return errors

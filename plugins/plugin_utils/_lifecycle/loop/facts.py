@@ -42,7 +42,9 @@ def list_facts(world: World) -> list[Facts]:
 
 def describe(world: World, planned: PlannedKey, generated: Collection[str]) -> Facts:
     """Return the facts of a key that was inspected. ``generated`` has the IDs of the run's new keys."""
-    key, plan, row = planned.key, planned.plan, planned.row
+    key = planned.key
+    plan = planned.plan
+    row = planned.row
     details = world.history.read(key)
     renews = world.scope.renews
     state = _classify(world, planned, generated)
@@ -69,7 +71,8 @@ def describe(world: World, planned: PlannedKey, generated: Collection[str]) -> F
 
 def _classify(world: World, planned: PlannedKey, generated: Collection[str]) -> State:
     """Return the first state that applies."""
-    plan, row = planned.plan, planned.row
+    plan = planned.plan
+    row = planned.row
     details = world.history.read(planned.key)
     if row["key_id"] is None:
         return State.DELIVERED if planned.inspected.is_delivered else State.MISSING
@@ -174,7 +177,8 @@ def read_confirmation(world: World, planned: PlannedKey) -> Confirmation:
     A key from an earlier run that is due or banned itself is not held back by a doubt or a stopped service, because a
     server may have loaded it, or may yet do so.
     """
-    key, key_id = planned.key, planned.row["key_id"]
+    key = planned.key
+    key_id = planned.row["key_id"]
     events = world.history.of(key, Step.AGREE, Step.SWITCH, Step.SERVE)
     moves = [event for event in events if event.move.subject == key_id and not event.error]
     if not any(event.move.step is Step.SWITCH for event in moves):

@@ -226,7 +226,8 @@ def _find_delivered(world: World, inspection: _ExportInspection) -> Iterator[Eve
 
 def _describe(world: World, planned: PlannedKey, report: _ServiceReport) -> Event:
     """Return the event of a key that was inspected."""
-    key, row = planned.key, planned.row
+    key = planned.key
+    row = planned.row
     move = Move(key, Step.FIND)
     if row["key_id"] is None and (skipped := absent_keys.judge_missing(world, key)):
         return skipped

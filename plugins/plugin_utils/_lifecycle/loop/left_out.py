@@ -77,7 +77,9 @@ def show_upkeep(world: World, moves: Iterable[Move]) -> None:
 
 def _list_differences(world: World, planned: PlannedKey) -> Iterator[tuple[str, str]]:
     """Yield each correction that is known to be needed, with its reason. The operations compare more finely."""
-    key, plan, row = planned.key, planned.plan, planned.row
+    key = planned.key
+    plan = planned.plan
+    row = planned.row
     if row["key_id"] is None:
         if facts.find_loss(world, key) is None:
             yield "generated", "it does not exist"

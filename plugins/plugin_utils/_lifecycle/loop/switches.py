@@ -82,7 +82,8 @@ def _build_switch_event(world: World, move: Move, row: key_rotation.Row | None, 
 
 def list_cleared(world: World, planned: PlannedKey) -> dict[str, list[str]]:
     """Return what the vault says about the pair in use, for a restore during which it fails."""
-    key_id, leaf = planned.row["key_id"], planned.row["leaf"]
+    key_id = planned.row["key_id"]
+    leaf = planned.row["leaf"]
     if world.host.vault is None or not key_id or planned.plan.is_banned:
         return {}
     return {key_id: [leaf] if leaf and not planned.inspected.revocation else []}

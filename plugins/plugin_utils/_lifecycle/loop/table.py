@@ -22,7 +22,8 @@ from .history import HOST, LEAF, SHARED, Depth, Event, History, Move, Place, Ste
 #: The most groups of rejected keys that one run tries again. Each attempt may interrupt their service.
 _MAX_RETRIES = 8
 #: The subjects of the meetings for a key on a shared HSM (shared_keys.py).
-FIRST_MEETING, SECOND_MEETING = "first", "second"
+FIRST_MEETING = "first"
+SECOND_MEETING = "second"
 
 
 class State(enum.Enum):

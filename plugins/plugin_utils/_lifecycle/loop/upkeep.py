@@ -128,7 +128,9 @@ def build_lists(world: World, moves: Sequence[Move]) -> ModuleLists:
 
 def _build_job(world: World, moves: Sequence[Move]) -> Provisioning:
     """Return the input of the pass, in which CSRs wait for the CAs that this run creates on the controller."""
-    host, items, cas = world.host, world.items, world.play.cas
+    host = world.host
+    items = world.items
+    cas = world.play.cas
     lists = build_lists(world, moves)
     keys = {item["key"] for item in lists["private_key"]}
     # A renewal replaces or refuses another person's key itself, and has its own rule for one that needs an archive.

@@ -71,7 +71,8 @@ def leave(key: str) -> Event:
 
 def _judge(world: World, planned: PlannedKey, is_new: bool) -> _Verdict:
     """Return the verdict of the first rule that applies."""
-    key, plan = planned.key, planned.plan
+    key = planned.key
+    plan = planned.plan
     details = world.history.read(key)
     if planned.row["key_id"] is None:
         return _judge_missing(world, planned)
@@ -159,7 +160,9 @@ def _judge_failure(world: World, planned: PlannedKey, failed: Event) -> _Verdict
 
 def _postpone_for_offline_ca(world: World, planned: PlannedKey) -> bool:
     """Report a key that waits for an offline CA. Return False instead if it is named or lacks a usable certificate."""
-    key, plan, row = planned.key, planned.plan, planned.row
+    key = planned.key
+    plan = planned.plan
+    row = planned.row
     criteria = world.criteria
     is_named = str(row["key_id"]).startswith(tuple(criteria.key_ids))
     is_requested = is_named or (criteria.before is not None and plan.step is not NextStep.CERTIFY)
@@ -228,7 +231,8 @@ def _judge_kept_successor(planned: PlannedKey) -> _Verdict:
 
 def _judge_lacking_certificate(world: World, planned: PlannedKey, latest: Event) -> _Verdict:
     """Judge a key whose ``latest`` move has left it, or its successor, without the certificate that it needs."""
-    plan, row = planned.plan, planned.row
+    plan = planned.plan
+    row = planned.row
     if latest.is_predicted and world.items.needs_operator(planned.key):
         return _judge_predicted_successor(world, planned)
     if latest.move.step is Step.ORDER:

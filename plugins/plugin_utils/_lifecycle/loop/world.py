@@ -249,7 +249,8 @@ class World:
                 self._lists.pop((planned.key, place), None)
 
     def _detach(self) -> InspectionReport | None:
-        attached, self._attached = self._attached, None
+        attached = self._attached
+        self._attached = None
         return attached.detach() if attached else None
 
     def _find_sharers(self, keys: Sequence[str]) -> Mapping[str, Sharers]:
