@@ -40,7 +40,7 @@ def find_offline_cas(world: World) -> Iterator[Event]:
         yield Event(Move(key, Step.FIND), stops=not world.scope.renews, details=Details(is_offline=True))
 
 
-def judge_missing(world: World, key: str) -> Event | None:
+def evaluate_missing(world: World, key: str) -> Event | None:
     """Return the event of a location without a key if that is an offline CA's, or None."""
     is_provided = world.scope.provides and not world.history.read(key).get("is_offline")
     if is_provided or world.is_incident or not _is_offline_ca(world, key):
@@ -48,7 +48,7 @@ def judge_missing(world: World, key: str) -> Event | None:
     return _skip_offline_ca(world, key)
 
 
-def judge_unreadable(world: World, key: str, error: ErrorRow, services: key_services.Row | None) -> Event:
+def evaluate_unreadable(world: World, key: str, error: ErrorRow, services: key_services.Row | None) -> Event:
     """Return the event of a key that could not be inspected."""
     move = Move(key, Step.FIND)
     skipped = Event(move, stops=True)

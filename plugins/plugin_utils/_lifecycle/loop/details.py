@@ -113,7 +113,7 @@ class Details(TypedDict, total=False):
     retries: list[list[str]]
     removed: list[key_rotation_info.OldKeyRow]
 
-    # JUDGE, and any step that settles it
+    # EVALUATE, and any step that settles it
     #: As applied_keys documents it.
     outcome: str
     #: The failure of the key's renewal is only advice.

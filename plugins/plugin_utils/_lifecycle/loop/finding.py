@@ -174,7 +174,7 @@ def _observe(world: World) -> Iterator[Event]:
     world.plan(readable)
     for key in keys:
         if key in errors:
-            yield absent_keys.judge_unreadable(world, key, errors[key], report.rows.get(key))
+            yield absent_keys.evaluate_unreadable(world, key, errors[key], report.rows.get(key))
         else:
             yield _describe(world, world.planned[key], report)
     left_out.report_upkeep(world, [key for key in absent if key in existing])
@@ -229,7 +229,7 @@ def _describe(world: World, planned: PlannedKey, report: _ServiceReport) -> Even
     key = planned.key
     row = planned.row
     move = Move(key, Step.FIND)
-    if row["key_id"] is None and (skipped := absent_keys.judge_missing(world, key)):
+    if row["key_id"] is None and (skipped := absent_keys.evaluate_missing(world, key)):
         return skipped
 
     details = Details(level=own_cas.count_level(world, planned))

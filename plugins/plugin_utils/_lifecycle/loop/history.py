@@ -35,7 +35,7 @@ class Step(enum.IntEnum):
     DESCRIBE = enum.auto()
     COMPARE = enum.auto()
     AGREE = enum.auto()
-    JUDGE = enum.auto()
+    EVALUATE = enum.auto()
     ORDER = enum.auto()
     ASK = enum.auto()
     MEET = enum.auto()
@@ -179,7 +179,7 @@ class History:
         return bool(self.of(key, Step.FIND)) and not (self.is_stopped(key) or self.is_stopped(HOST))
 
     def find_error(self, key: str) -> ErrorRow | None:
-        """Return a key's first error. That of a renewal does not count if JUDGE has excused it."""
+        """Return a key's first error. That of a renewal does not count if EVALUATE has excused it."""
         is_excused = self.read(key).get("is_excused", False)
         errors = (event.error for event in self.of(key) if not (is_excused and event.move.level))
         return next(filter(None, errors), None)

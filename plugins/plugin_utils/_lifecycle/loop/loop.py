@@ -44,7 +44,7 @@ _Work = Callable[[], Iterable[Event]]
 #: The steps that change a key's files, which are then observed again.
 _CHANGING = (Step.DISCARD, Step.INSTALL, Step.PROVIDE, Step.AGREE, Step.SWITCH, Step.FINISH)
 #: The steps that need no file which check mode has only predicted.
-_UNPREDICTED = (Step.COMPARE, Step.JUDGE, Step.RETIRE)
+_UNPREDICTED = (Step.COMPARE, Step.EVALUATE, Step.RETIRE)
 
 
 def _provide(world: World, moves: Sequence[Move]) -> Iterator[Event]:
@@ -59,7 +59,7 @@ _STEPS: dict[Step, Callable[[World, Sequence[Move]], Iterable[Event]]] = {
     Step.DESCRIBE: host_steps.describe,
     Step.COMPARE: comparison.compare,
     Step.AGREE: switches.agree,
-    Step.JUDGE: verdicts.judge,
+    Step.EVALUATE: verdicts.evaluate,
     Step.ENROL: host_steps.enrol,
     Step.SWITCH: switches.switch,
     Step.FINISH: switches.finish,

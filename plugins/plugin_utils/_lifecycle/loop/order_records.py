@@ -20,7 +20,7 @@ from .world import World
 
 
 def update(world: World, verdicts: Iterable[Event]) -> None:
-    """Fill in the missing notes of the keys that were judged, and note each failed optional order for the back-off."""
+    """Fill in the missing notes of the evaluated keys, and note each failed optional order for the back-off."""
     notes = {}
     for verdict in verdicts:
         planned = world.planned.get(verdict.move.key)

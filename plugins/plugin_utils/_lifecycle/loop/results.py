@@ -73,7 +73,7 @@ class KeyValues(TypedDict, total=False):
 
 def stop_host(failure: Failure) -> Event:
     """Return the event for a failure of the host, of its options or of the vault."""
-    return Event(Move(HOST, Step.JUDGE), error={**failure.build_row(), "class": failure.error_class}, stops=True)
+    return Event(Move(HOST, Step.EVALUATE), error={**failure.build_row(), "class": failure.error_class}, stops=True)
 
 
 def note_failure(step: Step, failure: Failure) -> Event:
@@ -241,7 +241,7 @@ def _find_expiry(history: History, key: str) -> str | None:
     is_unserved = any(event.move.level for event in table.list_unserved(history, key))
     is_in_doubt = any(
         event.error or event.details.get("outcome") == "unconfirmed"
-        for event in history.of(key, Step.SERVE, Step.JUDGE)
+        for event in history.of(key, Step.SERVE, Step.EVALUATE)
     )
     return expiry_times[0] if is_unserved or is_in_doubt else expiry_times[-1]
 

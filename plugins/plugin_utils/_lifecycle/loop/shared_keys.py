@@ -137,7 +137,7 @@ def _is_ready(history: History, planned: PlannedKey) -> bool:
     return False
 
 
-def judge_postponement(world: World, planned: PlannedKey, message: Message) -> KeyopsError | None:
+def evaluate_postponement(world: World, planned: PlannedKey, message: Message) -> KeyopsError | None:
     """Report a switch that waits. Return an error if the key is overdue for a reason that no renewal has ended."""
     plan = planned.plan
     cause = message.cause

@@ -91,7 +91,7 @@ def list_route(facts: Facts, scope: Scope) -> list[Move]:
     finish = [move(Step.FINISH)] if facts.can_finish else []
 
     if scope.only_rescues:
-        return [renew, move(Step.JUDGE)]
+        return [renew, move(Step.EVALUATE)]
 
     routes: dict[State, tuple[list[Move], list[Move]]] = {
         State.ABSENT: ([protect], []),
@@ -113,7 +113,7 @@ def list_route(facts: Facts, scope: Scope) -> list[Move]:
     route = upkeep if scope.provides and not facts.is_offline else []
     if scope.renews and facts.level:
         route += [Move(facts.key, Step.COMPARE), *renewal, *([move(Step.RETIRE)] if facts.has_leftovers else [])]
-    return [*route, move(Step.JUDGE)]
+    return [*route, move(Step.EVALUATE)]
 
 
 def choose(history: History, routes: Iterable[tuple[Facts, list[Move]]] = (), owed: Iterable[Move] = ()) -> list[Move]:
@@ -140,10 +140,10 @@ def _must_wait(history: History, facts: Facts, move: Move) -> bool:
     owed = {wait.step for wait in list_owed(history, facts.key)}
     if Step.ORDER in owed and history.of(facts.key, Step.PROVIDE)[-1].move.level:
         return move.step is not Step.PROVIDE  # a renewal takes the place of the order for a successor that is refused
-    if Step.SERVE in owed and facts.state is State.SWITCHED and move.step in (Step.FINISH, Step.RETIRE, Step.JUDGE):
+    if Step.SERVE in owed and facts.state is State.SWITCHED and move.step in (Step.FINISH, Step.RETIRE, Step.EVALUATE):
         return True
     # Another host of a shared HSM may yet generate a successor for a key that is not due here.
-    needs_others = (facts.state, move.step) in ((State.READY, Step.SWITCH), (State.CURRENT, Step.JUDGE))
+    needs_others = (facts.state, move.step) in ((State.READY, Step.SWITCH), (State.CURRENT, Step.EVALUATE))
     return Step.MEET in owed and needs_others
 
 

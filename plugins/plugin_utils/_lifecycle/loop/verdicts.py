@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The step JUDGE: end the work on the keys that have no other move, and say what remains wrong with them.
+"""The step EVALUATE: end the work on the keys that have no other move, and say what remains wrong with them.
 
 A plan's problem removes no move. It is reported only here, because a plan may change while the run proceeds.
 """
@@ -42,7 +42,7 @@ class _Verdict:
     details: Details = field(default_factory=Details)
 
 
-def judge(world: World, moves: Sequence[Move]) -> Iterator[Event]:
+def evaluate(world: World, moves: Sequence[Move]) -> Iterator[Event]:
     """Stop these keys."""
     generated = world.history.list_generated()
     events = []
@@ -50,7 +50,7 @@ def judge(world: World, moves: Sequence[Move]) -> Iterator[Event]:
         planned = world.planned.get(move.key)
         verdict = _Verdict()
         if planned and world.scope.renews and not world.scope.only_rescues:
-            verdict = _judge(world, planned, facts.is_new(world, planned, generated))
+            verdict = _evaluate(world, planned, facts.is_new(world, planned, generated))
             if planned.row["key_id"]:
                 verdict.details["not_after"] = world.inspections.rows[move.key]["not_after"]
         elif planned and not world.scope.renews:
@@ -66,43 +66,43 @@ def leave(key: str) -> Event:
     """Report a key that a concurrent run has changed, and return the event that stops it."""
     cause = f"another run has changed {key} meanwhile, so this run leaves it to that one"
     messages.report(Message("overtaken-by-another-run", cause, place=key))
-    return Event(Move(key, Step.JUDGE), stops=True, details=Details(outcome="overtaken", is_excused=True))
+    return Event(Move(key, Step.EVALUATE), stops=True, details=Details(outcome="overtaken", is_excused=True))
 
 
-def _judge(world: World, planned: PlannedKey, is_new: bool) -> _Verdict:
+def _evaluate(world: World, planned: PlannedKey, is_new: bool) -> _Verdict:
     """Return the verdict of the first rule that applies."""
     key = planned.key
     plan = planned.plan
     details = world.history.read(key)
     if planned.row["key_id"] is None:
-        return _judge_missing(world, planned)
+        return _evaluate_missing(world, planned)
     messages.report(*planned.messages)
     _report_unannounced_renewal(world, planned)
     if failed := world.history.find_failed_renewal(key):
-        return _judge_failure(world, planned, failed)
+        return _evaluate_failure(world, planned, failed)
     if plan.problem and (plan.is_urgent or not is_new):
         return _Verdict(plan.problem)
     if plan.step is NextStep.FINISH:
-        return _judge_unfinished_switch(world, planned)
+        return _evaluate_unfinished_switch(world, planned)
 
     renewals = [event for event in world.history.of(key, Step.PROVIDE, Step.ORDER) if event.move.level]
     held = renewals[-1].details.get("held") if renewals else None
     if held and held_orders.is_pending(held):
-        return _judge_held_request(world, planned, held)
+        return _evaluate_held_request(world, planned, held)
     if "postponement" in details:
-        problem = shared_keys.judge_postponement(world, planned, Message.load(details["postponement"]))
+        problem = shared_keys.evaluate_postponement(world, planned, Message.load(details["postponement"]))
         return _Verdict(problem, Details(outcome="waiting"))
     if plan.step is NextStep.NONE:
         unrenewed_keys.report_idle(world, planned, is_new)
         return _Verdict()
     if plan.step is NextStep.DISCARD:
-        return _judge_kept_successor(planned)
+        return _evaluate_kept_successor(planned)
     if is_new or not renewals:
         return _Verdict()
-    return _judge_lacking_certificate(world, planned, renewals[-1])
+    return _evaluate_lacking_certificate(world, planned, renewals[-1])
 
 
-def _judge_missing(world: World, planned: PlannedKey) -> _Verdict:
+def _evaluate_missing(world: World, planned: PlannedKey) -> _Verdict:
     """Judge a location without a key. The pass has dealt with it, unless the run generates no keys."""
     if world.history.of(planned.key, Step.PROVIDE):
         return _Verdict()
@@ -135,7 +135,7 @@ def report_unknown_server(world: World, planned: PlannedKey) -> Details:
     return Details(doubt=doubt.dump())
 
 
-def _judge_failure(world: World, planned: PlannedKey, failed: Event) -> _Verdict:
+def _evaluate_failure(world: World, planned: PlannedKey, failed: Event) -> _Verdict:
     """Decide whether the failure of a key's renewal is only advice."""
     key = planned.key
     error = cast(ErrorRow, failed.error)
@@ -179,7 +179,7 @@ def _postpone_for_offline_ca(world: World, planned: PlannedKey) -> bool:
     return True
 
 
-def _judge_unfinished_switch(world: World, planned: PlannedKey) -> _Verdict:
+def _evaluate_unfinished_switch(world: World, planned: PlannedKey) -> _Verdict:
     """Say why the old key stays. Later runs ask again whether the services have the new one."""
     key = planned.key
     confirmation = facts.read_confirmation(world, planned)
@@ -200,7 +200,7 @@ def _judge_unfinished_switch(world: World, planned: PlannedKey) -> _Verdict:
     return _Verdict()
 
 
-def _judge_held_request(world: World, planned: PlannedKey, held: HeldRow) -> _Verdict:
+def _evaluate_held_request(world: World, planned: PlannedKey, held: HeldRow) -> _Verdict:
     """Let a key wait for the CA's approval of its request, or fail it if it cannot."""
     plan = planned.plan
     cause = ""
@@ -217,7 +217,7 @@ def _judge_held_request(world: World, planned: PlannedKey, held: HeldRow) -> _Ve
     return _Verdict(details=Details(outcome="waiting"))
 
 
-def _judge_kept_successor(planned: PlannedKey) -> _Verdict:
+def _evaluate_kept_successor(planned: PlannedKey) -> _Verdict:
     """Judge a key whose unusable successor the host has kept and named. That is a failure if the key cannot wait."""
     if not planned.plan.is_urgent:
         return _Verdict(details=Details(outcome="waiting"))
@@ -229,12 +229,12 @@ def _judge_kept_successor(planned: PlannedKey) -> _Verdict:
     )
 
 
-def _judge_lacking_certificate(world: World, planned: PlannedKey, latest: Event) -> _Verdict:
+def _evaluate_lacking_certificate(world: World, planned: PlannedKey, latest: Event) -> _Verdict:
     """Judge a key whose ``latest`` move has left it, or its successor, without the certificate that it needs."""
     plan = planned.plan
     row = planned.row
     if latest.is_predicted and world.items.needs_operator(planned.key):
-        return _judge_predicted_successor(world, planned)
+        return _evaluate_predicted_successor(world, planned)
     if latest.move.step is Step.ORDER:
         successor_problem = None if plan.step is NextStep.CERTIFY else row["problem"]
         problem = successor_problem or f"{planned.inspected.item['certificate']} is unchanged"
@@ -266,7 +266,7 @@ def _judge_lacking_certificate(world: World, planned: PlannedKey, latest: Event)
     return _Verdict(details=Details(outcome="waiting", instruction=instruction, remedies=list(remedy.steps)))
 
 
-def _judge_predicted_successor(world: World, planned: PlannedKey) -> _Verdict:
+def _evaluate_predicted_successor(world: World, planned: PlannedKey) -> _Verdict:
     """Judge in check mode a key whose successor would need a certificate from the operator."""
     plan = planned.plan
     if plan.is_urgent:

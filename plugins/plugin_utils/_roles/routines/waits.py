@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 #: The name under which the routine reads and writes ``ca_file`` and ``crl_file``.
 TRUST_CALLER = "provision"
 #: What a rejected key starts again.
-_RETRIED = (Step.INSTALL, Step.PROVIDE, Step.ORDER, Step.JUDGE, Step.SWITCH, Step.SERVE, Step.FINISH, Step.RETIRE)
+_RETRIED = (Step.INSTALL, Step.PROVIDE, Step.ORDER, Step.EVALUATE, Step.SWITCH, Step.SERVE, Step.FINISH, Step.RETIRE)
 
 
 class Waits:
@@ -117,7 +117,7 @@ class Waits:
             is_settled = self._history.find_error(move.key) or any(
                 event.is_predicted for event in self._history.of(move.key)
             )
-            yield Event(move, reopens=[Step.JUDGE] if move.key in changed and not is_settled else ())
+            yield Event(move, reopens=[Step.EVALUATE] if move.key in changed and not is_settled else ())
         yield from (results.note_failure(Step.ASK, failure) for failure in crls.list_failures(tickets))
 
     def _order(self, moves: Sequence[Move]) -> Iterator[Event]:
@@ -153,7 +153,7 @@ class Waits:
         event = Event(
             move, key_id=cause.key_id, changed=changed, needs_serving=is_certified and self._has_services(move.key)
         )
-        if move.level:  # JUDGE decides what follows from a failure
+        if move.level:  # EVALUATE decides what follows from a failure
             if is_certified:
                 details["outcome"] = "renewed"
             error = replace(failure, error_class=IssuerRefused.__name__).build_row() if failure else None
@@ -168,7 +168,7 @@ class Waits:
             return replace(event, error=failure.build_row(), stops=True, details=details)
         # The next pass moves a staged key to its path.
         is_complete = changed and cause.details.get("is_staged")
-        return replace(event, reopens=[Step.PROVIDE, Step.JUDGE] if is_complete else (), details=details)
+        return replace(event, reopens=[Step.PROVIDE, Step.EVALUATE] if is_complete else (), details=details)
 
     def _find_cas(self, causes: Sequence[Event]) -> Iterator[Event]:
         """Predict the error with which a real run would fail for a CA that does not exist."""

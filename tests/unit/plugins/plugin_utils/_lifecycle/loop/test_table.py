@@ -53,7 +53,7 @@ def follow(*keys, scope="apply"):
 def test_every_route_ends_with_a_verdict_and_repeats_no_move(state, scope):
     moves = [move for group in follow(describe(state), scope=scope) for move in group]
     assert len(moves) == len(set(moves))
-    assert moves[-1].step is Step.JUDGE
+    assert moves[-1].step is Step.EVALUATE
 
 
 def test_a_ca_is_switched_before_its_members_are_prepared_together():
@@ -70,7 +70,7 @@ def test_a_ca_is_switched_before_its_members_are_prepared_together():
 @pytest.mark.parametrize("state", State)
 def test_an_outage_only_renews(state):
     renewal, verdict = table.list_route(describe(state), OUTAGE)
-    assert (renewal.place, renewal.depth, verdict.step) == (Place.IN_USE, Depth.RENEWAL, Step.JUDGE)
+    assert (renewal.place, renewal.depth, verdict.step) == (Place.IN_USE, Depth.RENEWAL, Step.EVALUATE)
 
 
 def test_a_switch_is_finished_only_with_a_confirmation():
@@ -94,7 +94,7 @@ def test_a_reopened_move_is_no_longer_covered():
 
 def test_services_are_owed_one_notification_even_if_the_host_has_failed():
     events = History([Event(replace(PREPARE, step=Step.SWITCH), needs_serving=True)])
-    events.add([Event(Move(HOST, Step.JUDGE), error=ERROR, stops=True)])
+    events.add([Event(Move(HOST, Step.EVALUATE), error=ERROR, stops=True)])
     (owed,) = table.choose(events)
     assert (owed.key, owed.step) == ("/a", Step.SERVE)
     events.add([Event(owed)])
